@@ -19,6 +19,8 @@ export interface Entry extends Dot {
   readonly context?: VersionVector | undefined;
   /** The TTL, tags and other metadata of the write. */
   readonly meta?: EntryMeta | undefined;
+  /** A store may provide this part of `meta`, if that saves a disk read. Read it with `getReadMeta`. */
+  readonly readMeta?: ReadMeta;
   /** The atomic batch that the write belongs to. This field is not included in the checksum. */
   readonly batch?: BatchRange | undefined;
   /**
@@ -27,6 +29,12 @@ export interface Entry extends Dot {
    */
   readonly check: number;
 }
+
+/** The metadata that decides whether a read shows a write. */
+export type ReadMeta = Pick<EntryMeta, 'expiresAt' | 'owner' | 'renewsBatch'>;
+
+export const getReadMeta = (entry: Pick<Entry, 'readMeta' | 'meta'>): ReadMeta | undefined =>
+  entry.readMeta ?? entry.meta;
 
 /** An entry whose checksum has not been computed yet. */
 export type UnsealedEntry = Omit<Entry, 'check'>;

@@ -1,7 +1,7 @@
 import { withoutShadowed } from './renewals-and-invalidations.ts';
 import { type Cell, isPermanent } from './cell.ts';
 import { isExpiringChecksum } from './entry-checksum.ts';
-import type { Entry } from './entry.ts';
+import { type Entry, getReadMeta } from './entry.ts';
 
 /*
  * Values with a TTL. Like a tombstone, such a value is collectable from the moment it is written: the state
@@ -10,10 +10,10 @@ import type { Entry } from './entry.ts';
  */
 
 /** Returns when a value expires, in milliseconds since 1970, or `Infinity`. Does not read the value. */
-export function getExpiry(entry: Pick<Entry, 'check' | 'meta'>): number {
+export function getExpiry(entry: Pick<Entry, 'check' | 'meta' | 'readMeta'>): number {
   // Test the checksum first, because it is in memory, whereas the metadata may need a disk read.
   if (!isExpiringChecksum(entry.check)) return Infinity;
-  return entry.meta?.expiresAt ?? Infinity;
+  return getReadMeta(entry)?.expiresAt ?? Infinity;
 }
 
 /** Whether a write has a value, even an expired one. */
@@ -30,6 +30,12 @@ export function withLiveHosts(now: WallClock, liveHosts: ReadClock['liveHosts'])
   const clock: WallClock & { liveHosts?: ReadClock['liveHosts'] } = now;
   clock.liveHosts = liveHosts;
   return clock;
+}
+
+/** Returns a clock that keeps the current time, and the current set of live hosts. */
+export function freezeClock(clock: ReadClock): ReadClock {
+  const time = clock();
+  return withLiveHosts(() => time, clock.liveHosts && new Set(clock.liveHosts));
 }
 
 /** Returns the key's values that are currently visible to readers, in ascending `compareEntries` order. */
@@ -49,7 +55,7 @@ export const findLastExpiry = (values: Cell): number =>
 function isVisible(entry: Entry, now: ReadClock): boolean {
   if (isPermanent(entry)) return true;
   if (!isExpiringChecksum(entry.check)) return false;
-  const { meta } = entry;
+  const meta = getReadMeta(entry);
   if (meta?.expiresAt === undefined || meta.expiresAt <= now()) return false;
   if (meta.owner === undefined) return true;
   // An ephemeral value is visible only while its host is live.

@@ -35,6 +35,11 @@ export function toKeyBounds({ prefix = '', from = '', to, after, reverse }: Inde
   return { lower, isBeyond };
 }
 
+export function isInRange(range: IndexRange, key: string): boolean {
+  const { lower, isBeyond } = toKeyBounds(range);
+  return key !== range.after && compareUtf8(key, lower) >= 0 && !isBeyond(key);
+}
+
 /** The keys that a read accesses. */
 export type ReadSet = { readonly keys: readonly string[] } | { readonly range: IndexRange };
 

@@ -31,21 +31,38 @@ export class SortedKeys {
     block.isSorted = false;
     this.size++;
     block.keys.push(key);
-    if (block.keys.length <= MAX_BLOCK_KEYS) return;
-    // Move the upper half of the keys to a new block.
+    if (block.keys.length > MAX_BLOCK_KEYS) this.#split(at);
+  }
+
+  /** Like `add`, but slower, for a key that may be in the set already. Returns whether it was new. */
+  insert(key: string): boolean {
+    const at = this.#findBlock(key);
+    const keys = sortBlock(this.#blocks[at] as Block);
+    const index = findFirstAtLeast(keys, key);
+    if (keys[index] === key) return false;
+    keys.splice(index, 0, key);
+    this.size++;
+    if (keys.length > MAX_BLOCK_KEYS) this.#split(at);
+    return true;
+  }
+
+  /** Moves the upper half of a block's keys to a new block. */
+  #split(at: number): void {
+    const block = this.#blocks[at] as Block;
     const keys = sortBlock(block).splice(MAX_BLOCK_KEYS / 2);
     this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isSorted: true });
   }
 
-  /** Removes a key if it is in the set. */
-  remove(key: string): void {
+  /** Returns whether the key was in the set. */
+  remove(key: string): boolean {
     const at = this.#findBlock(key);
     const { keys } = this.#blocks[at] as Block;
     const index = keys.indexOf(key);
-    if (index < 0) return;
+    if (index < 0) return false;
     keys.splice(index, 1);
     this.size--;
     if (keys.length === 0 && at > 0) this.#blocks.splice(at, 1);
+    return true;
   }
 
   /** Yields the keys of a range. The caller must not add or remove keys while iterating. */
@@ -53,9 +70,11 @@ export class SortedKeys {
     const { lower, isBeyond } = toKeyBounds(range);
     if (range.reverse === true) return yield* this.#descend(lower, isBeyond);
     for (let at = this.#findBlock(lower); at < this.#blocks.length; at++) {
-      for (const key of sortBlock(this.#blocks[at] as Block)) {
+      const keys = sortBlock(this.#blocks[at] as Block);
+      for (let i = findFirstAtLeast(keys, lower); i < keys.length; i++) {
+        const key = keys[i] as string;
         if (isBeyond(key)) return undefined;
-        if (key !== range.after && compareUtf8(key, lower) >= 0) yield key;
+        if (key !== range.after) yield key;
       }
     }
     return undefined;
@@ -87,6 +106,11 @@ export class SortedKeys {
     }
     return this.#cachedIndex;
   }
+}
+
+function findFirstAtLeast(sorted: readonly string[], key: string): number {
+  if (isNativelyOrdered(key)) return lowerBound(sorted.length, (i) => (sorted[i] as string) >= key);
+  return lowerBound(sorted.length, (i) => compareUtf8(sorted[i] as string, key) >= 0);
 }
 
 function sortBlock(block: Block): string[] {

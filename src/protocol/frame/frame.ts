@@ -3,7 +3,7 @@ import { lowerBound } from '../../model/base/collections.ts';
 import type { BatchRange } from '../../model/atomic-batch.ts';
 import type { BucketName, WriterId } from '../../model/base/ids.ts';
 import { computeChecksum } from '../../model/entry-checksum.ts';
-import type { Entry } from '../../model/entry.ts';
+import type { Entry, ReadMeta } from '../../model/entry.ts';
 import type { Intervals } from '../../model/base/intervals.ts';
 import type { EntryMeta } from '../../model/entry-metadata.ts';
 import { BINARY_MARK, toValueText } from '../../model/base/stored-value.ts';
@@ -13,6 +13,7 @@ import { MAX_OPERATIONS } from '../limits.ts';
 import { type BatchRun, findBatch, readBatchTable } from './batch-table.ts';
 import { unpackContexts } from './causal-contexts.ts';
 import { encodeFrame, findExtras, type FrameColumns, type PackedValues, packValues } from './encode.ts';
+import { packBytes } from './pack-bytes.ts';
 import {
   COUNT_OFFSET,
   FIRST_STAMP_OFFSET,
@@ -91,6 +92,8 @@ export class Frame {
   #expiries: Float64Array | number | undefined;
   /** Whether the frame is unloaded, and `#expiries` contains all of its metadata. */
   #hasOnlyExpiries = false;
+  /** Whether the frame is unloaded, and `#expiries` contains the whole `ReadMeta` of its writes. */
+  #hasPlainReadMeta = false;
 
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer, bucket = readBucket(bytes), writerId = readWriterId(bytes)) {
@@ -211,6 +214,7 @@ export class Frame {
     const expiries = metas.map((meta) => meta?.expiresAt ?? Infinity);
     const areAllEqual = expiries.every((at) => at === expiries[0]);
     this.#expiries = areAllEqual ? expiries[0] : new Float64Array(expiries);
+    this.#hasPlainReadMeta = !metas.some((meta) => meta?.owner ?? meta?.renewsBatch);
     this.#hasOnlyExpiries = metas.every((meta, i) => {
       // Metadata that is shared with the previous write has already been checked.
       if (!meta || meta === metas[i - 1]) return true;
@@ -419,8 +423,15 @@ export class Frame {
 
   meta(i: number): EntryMeta | undefined {
     if (!this.hasMeta) return undefined;
-    if (!this.#hasOnlyExpiries) return this.metas()[i];
-    // Rebuilding the metadata from the expiry time saves reading the header of an unloaded frame.
+    return this.#hasOnlyExpiries ? this.#rebuildMeta(i) : this.metas()[i];
+  }
+
+  readMeta(i: number): ReadMeta {
+    return (this.#hasPlainReadMeta ? this.#rebuildMeta(i) : this.meta(i)) ?? NO_READ_META;
+  }
+
+  /** Rebuilding the metadata from the expiry time saves reading the header of an unloaded frame. */
+  #rebuildMeta(i: number): EntryMeta | undefined {
     const expiresAt = this.expiry(i);
     return expiresAt === Infinity ? undefined : { expiresAt };
   }
@@ -489,6 +500,7 @@ let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | un
 
 const NONE: readonly undefined[] = [];
 const NO_BYTES = new Uint8Array();
+const NO_READ_META: ReadMeta = {};
 
 const isInMemory = (write: Entry): write is FrameEntry => write instanceof FrameEntry && write.frame.isLoaded;
 
@@ -497,30 +509,6 @@ function packEntries(writes: readonly Entry[]): PackedValues {
   return packValues(
     writes.map((write) => (write instanceof FrameEntry ? write.readBytes() : (write.value ?? ''))),
   );
-}
-
-/** Packs values by copying their bytes from other frames. Adjacent values are copied together. */
-function packBytes(writes: readonly FrameEntry[]): PackedValues {
-  let end = 0;
-  const ends = writes.map(({ valueBytes }) => {
-    end += valueBytes;
-    return end;
-  });
-  return {
-    ends,
-    copyTo(bytes, at) {
-      let firstUncopied = 0;
-      for (let i = 0; i < writes.length; i++) {
-        const { frame, valueEnd } = writes[i] as FrameEntry;
-        const next = writes[i + 1];
-        const isNextAdjacent = next?.frame === frame && next.valueStart === valueEnd;
-        if (isNextAdjacent) continue;
-        const { valueStart } = writes[firstUncopied] as FrameEntry;
-        at += frame.values.copy(bytes, at, valueStart, valueEnd);
-        firstUncopied = i + 1;
-      }
-    },
-  };
 }
 
 /** A write in a frame. Its value, context and metadata are read lazily. */
@@ -586,5 +574,9 @@ export class FrameEntry implements Entry {
 
   get meta(): EntryMeta | undefined {
     return this.frame.meta(this.#i);
+  }
+
+  get readMeta(): ReadMeta {
+    return this.frame.readMeta(this.#i);
   }
 }

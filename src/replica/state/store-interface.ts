@@ -45,6 +45,8 @@ export interface StoreView {
   dots(bucket: BucketName, writerId: WriterId, lo: number, hi: number, order: DotOrder): Iterable<Entry>;
   /** Like `dots`, but yields only tombstones and values with a TTL, in ascending order of sequence number. */
   collectable(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry>;
+  /** Like `dots`, in ascending order from `lo`. It reads no values, and may skip the entries without metadata. */
+  withMetadata?(bucket: BucketName, writerId: WriterId, lo: number): Iterable<Entry>;
   /**
    * Yields the stored versions (the `Cell`) of each key in a range. Keys with no stored versions are skipped.
    * The first call blocks while it sorts the bucket's keys, unless `buildOrder` has already returned true

@@ -21,6 +21,9 @@ import { SlotTable } from './slot-table.ts';
  */
 export type ApplyMode = 'replace' | 'new' | 'sibling';
 
+/** Selects the entries of a scan by version. Only `all` reads their values ahead. */
+type DotFilter = 'all' | 'collectable' | 'withMetadata';
+
 /** Is notified of each write that becomes current (`by` is 1) or stops being current (`by` is -1). */
 export interface IndexObserver {
   onWrite(by: 1 | -1, frame: Frame, i: number, key: string, check: number): void;
@@ -382,30 +385,33 @@ export class LogIndex implements StoreView {
     return this.#scanDots('collectable', ...range, 'rising');
   }
 
-  #scanDots(filter: 'all' | 'collectable', ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
+  withMetadata(name: BucketName, writerId: WriterId, lo: number): Iterable<Entry> {
+    return this.#scanDots('withMetadata', name, writerId, lo, Number.MAX_SAFE_INTEGER, 'rising');
+  }
+
+  #scanDots(filter: DotFilter, ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     const [name, writerId, lo, hi, order] = range;
     const bucket = this.#buckets.get(name);
-    const collectableOnly = filter === 'collectable';
     const onlyFrame = bucket?.getOnlyFrame(writerId);
     if (onlyFrame) {
-      const entries = this.#listCurrentEntries(onlyFrame, lo, hi, collectableOnly);
+      const entries = this.#listCurrentEntries(onlyFrame, lo, hi, filter);
       return order === 'rising' ? entries : entries.reverse();
     }
     const frames = bucket?.getFrames(writerId);
     if (!frames) return [];
-    return frames.entries(lo, hi, order, (location) =>
-      this.#listCurrentEntries(location, lo, hi, collectableOnly),
-    );
+    return frames.entries(lo, hi, order, (location) => this.#listCurrentEntries(location, lo, hi, filter));
   }
 
-  #listCurrentEntries(location: FrameLocation, lo: number, hi: number, collectableOnly: boolean): Entry[] {
+  #listCurrentEntries(location: FrameLocation, lo: number, hi: number, filter: DotFilter): Entry[] {
+    if (filter === 'withMetadata' && !location.frame.hasMeta) return [];
+    const collectableOnly = filter === 'collectable';
     const candidates = collectableOnly ? location.collectable : location.currentCount;
     if (candidates === 0) return [];
     const { frame, base } = location;
     const from = frame.findIndex(lo);
     const to = frame.findIndex(hi + 1);
     if (from === to) return [];
-    const { whole, keys } = this.#openFrame(frame, collectableOnly);
+    const { whole, keys } = this.#openFrame(frame, filter);
     const entries: Entry[] = [];
     for (let i = from; i < to; i++) {
       const slot = base + i;
@@ -417,11 +423,8 @@ export class LogIndex implements StoreView {
   }
 
   /** Loads the whole frame in one read, because callers that scan by version usually need the values too. */
-  #openFrame(
-    frame: Frame,
-    collectableOnly: boolean,
-  ): { readonly whole: Frame; readonly keys: readonly string[] } {
-    if (collectableOnly) return { whole: frame, keys: frame.keys() };
+  #openFrame(frame: Frame, filter: DotFilter): { readonly whole: Frame; readonly keys: readonly string[] } {
+    if (filter !== 'all') return { whole: frame, keys: frame.keys() };
     if (this.#lastOpened?.frame !== frame) {
       const whole = frame.load();
       this.#lastOpened = { frame, whole, keys: whole.keys() };

@@ -6,6 +6,7 @@
 import QuickLRU from 'quick-lru';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { Cell } from '../../../model/cell.ts';
+import { getReadMeta } from '../../../model/entry.ts';
 import { toUserName } from '../../../model/placement/stored-names.ts';
 import { getVersion } from '../../../model/renewals-and-invalidations.ts';
 import { stampMillis } from '../../../model/timestamp.ts';
@@ -30,7 +31,7 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
   return (bucket, cell, covered = bucket.vector) => {
     const entry = cell[0];
     if (!bucket.policy.hasAmendments) return;
-    if (!entry?.meta?.renewsBatch) return;
+    if (!entry || !getReadMeta(entry)?.renewsBatch) return;
     const version = getVersion(entry);
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));

@@ -1,7 +1,7 @@
 import type { MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import { invalidArgument, RumeurError } from '../../../model/base/errors.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
-import type { ReadClock } from '../../../model/ttl.ts';
+import { freezeClock, type ReadClock } from '../../../model/ttl.ts';
 import type { VersionVector } from '../../../model/vector/version-vector.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
@@ -26,13 +26,6 @@ export interface SnapshotSource {
   view(): StoreView;
   whenOrdered(bucket: BucketName): Promise<void> | undefined;
   bucket(name: string): BucketState;
-}
-
-/** Returns a clock that keeps the current time, and the current set of live hosts. */
-function freezeClock(clock: ReadClock): ReadClock {
-  const time = clock();
-  const liveHosts = new Set(clock.liveHosts);
-  return Object.assign(() => time, { liveHosts });
 }
 
 /** Creates snapshots, and tracks the open ones. */
