@@ -249,7 +249,7 @@ export class CliSession {
    * idempotency key, so the operation is applied only once. They also use the same endpoint, because another
    * peer may not know the key.
    */
-  async callIdempotent<N extends 'incr' | 'decr'>(
+  async callIdempotent<N extends 'incr' | 'decr' | 'patch'>(
     event: N,
     args: ArgsOf<N>,
     options: OptionsOf<N>,

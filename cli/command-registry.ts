@@ -34,6 +34,12 @@ export const COMMANDS = {
   },
   set: { group: 'basics', aliases: ['put'], load: () => import('./commands/set.ts') },
   get: { group: 'basics', aliases: [], load: () => import('./commands/get.ts') },
+  patch: {
+    group: 'keys',
+    aliases: [],
+    shortSummary: 'sets or removes some fields of an object',
+    load: () => import('./commands/patch.ts'),
+  },
   delete: { group: 'keys', aliases: ['del', 'rm'], load: () => import('./commands/delete.ts') },
   touch: {
     group: 'keys',

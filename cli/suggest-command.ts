@@ -11,6 +11,8 @@ const FOR_REDIS_COMMAND = new Map<string, CommandName>([
   ['pttl', 'explain'],
   ['expire', 'touch'],
   ['persist', 'touch'],
+  ['hset', 'patch'],
+  ['hdel', 'patch'],
   ['info', 'status'],
   ['ping', 'status'],
   ['scan', 'keys'],

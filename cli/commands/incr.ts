@@ -1,5 +1,5 @@
 import { COMMIT_FLAGS, type CommandModule } from '../command.ts';
-import { updateCounter, COUNTER_TTL } from '../command-helpers/update-counter.ts';
+import { BOUND_FLAGS, updateCounter, COUNTER_TTL } from '../command-helpers/update-counter.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -7,7 +7,7 @@ export const command: CommandModule = {
       ['<key>', 'a key in a counter bucket'],
       ['[by]', 'an integer (default: 1)'],
     ],
-    options: [COUNTER_TTL, ...COMMIT_FLAGS],
+    options: [COUNTER_TTL, ...BOUND_FLAGS, ...COMMIT_FLAGS],
     details: 'Prints the new value at this peer. Concurrent increments at different peers all count.',
     examples: [
       'policies incr page --bucket visits',

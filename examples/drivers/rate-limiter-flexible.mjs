@@ -29,7 +29,7 @@ export class RateLimiterRumeur extends RateLimiterStoreAbstract {
     if (isReset) await this.#bucket.delete(key);
     const ttlMs = durationMs > 0 ? Math.ceil(durationMs) : undefined;
     // With a bound, one peer decides all increments of the key, so no two requests get the same total.
-    return this.#bucket.incr(key, points, { ttlMs, min: Number.MIN_SAFE_INTEGER });
+    return this.#bucket.incr(key, points, { ttlMs, min: Number.MIN_SAFE_INTEGER, clamp: true });
   }
 
   /** @param {string} key */

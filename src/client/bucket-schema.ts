@@ -59,15 +59,27 @@ export function encodeWithSchema(
   value: unknown,
   toText: (output: unknown) => string,
 ): MaybePromise<string> {
-  const checkReadable = (text: string): MaybePromise<string> => {
-    const read = applySchema(schema, key, decodeValue(text), ROUND_TRIP_HINT);
-    return andThen(read, (output) => {
-      if (toText(output) === text) return text;
-      throw createValueError(key, 'would change in each read', ROUND_TRIP_HINT);
-    });
-  };
+  const checkReadable = (text: string): MaybePromise<string> =>
+    checkRoundTrip(schema, key, text, (output) => toText(output) === text);
   const encoded = andThen(applySchema(schema, key, value), toText);
   return encoded instanceof Promise ? encoded.then(checkReadable) : checkReadable(encoded);
+}
+
+/**
+ * Returns `text`, the stored form of a value.
+ * @throws `VALUE_INVALID` if a read would reject it, or would return an output that fails `isKept`
+ */
+export function checkRoundTrip(
+  schema: StandardSchema,
+  key: string,
+  text: string,
+  isKept: (output: unknown) => boolean,
+): MaybePromise<string> {
+  const read = applySchema(schema, key, decodeValue(text), ROUND_TRIP_HINT);
+  return andThen(read, (output) => {
+    if (isKept(output)) return text;
+    throw createValueError(key, 'would change in each read', ROUND_TRIP_HINT);
+  });
 }
 
 /** The peer computes the new value of a counter or a set, so the schema would see it only after the write. */

@@ -42,6 +42,7 @@ const RESERVED_OPTIONS = new Set([
   'waitedMs',
   'restores',
   'purpose',
+  'base',
   'session',
 ]);
 
@@ -50,8 +51,8 @@ const RESERVED_OPTIONS = new Set([
  */
 type Args<N extends OperationName> = ArgsOf<N> | (() => MaybePromise<ArgsOf<N>>);
 
-/** A key in the options of a call that is a step of a `take`, and so must not wait for it. */
-export const TAKE_STEP = Symbol();
+/** A key in the options of a call that is a step of a composed call, such as `take`, and so must not wait for it. */
+export const COMPOSED_STEP = Symbol();
 
 export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) | undefined;
 
@@ -144,8 +145,9 @@ export class CallGuard {
     const allOptions =
       defaults && (options === undefined || isRecord(options)) ? { ...defaults, ...options } : options;
     const context = signal && { signal };
-    const mayFollowTake = this.lifetime.takeOrder?.size && !(TAKE_STEP in (Object(userOptions) as object));
-    const reply = mayFollowTake
+    const mayFollowComposed =
+      this.lifetime.composedOrder?.size && !(COMPOSED_STEP in (Object(userOptions) as object));
+    const reply = mayFollowComposed
       ? this.runInTurn(listCallKeys(name, args[0], options), findPrefixAccess(traits) ?? 'exclusive', () => {
           signal?.throwIfAborted();
           return this.invoker.call(name, args, allOptions, context);
@@ -159,19 +161,25 @@ export class CallGuard {
 
   /**
    * Runs `start` after the earlier calls of its keys. The invoker orders the calls that have started, but cannot keep
-   * them from coming between the steps of a `take`.
-   * @param access `read` for a `take`, which holds its key until it settles. Consecutive takes overlap.
+   * them from coming between the steps of a composed call.
+   * @param access `read` for a `take`, because consecutive takes overlap
+   * @param isComposed whether the call holds its keys until it settles
    */
-  runInTurn<T>(keys: readonly string[], access: KeyAccess, start: () => MaybePromise<T>): Promise<T> {
-    this.lifetime.takeOrder ??= new CallOrder();
-    const order = this.lifetime.takeOrder;
+  runInTurn<T>(
+    keys: readonly string[],
+    access: KeyAccess,
+    start: () => MaybePromise<T>,
+    isComposed = false,
+  ): Promise<T> {
+    this.lifetime.composedOrder ??= new CallOrder();
+    const order = this.lifetime.composedOrder;
     const ticket = order.enter(keys, access);
     const leave = (): void => order.leave(ticket);
     return new Promise((resolve) => {
       ticket.onFree = () => {
         const result = new Promise<T>((settle) => settle(start()));
         resolve(result);
-        if (access === 'read') result.then(leave, leave);
+        if (isComposed) result.then(leave, leave);
         else leave();
       };
       if (ticket.isFree) ticket.onFree();

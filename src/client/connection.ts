@@ -40,6 +40,7 @@ import type {
   SiblingsEventArgs,
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.ts';
+import { encodeClamp } from '../contract/operations/clamp-option.ts';
 import { MAX_TIMER_MS } from '../contract/limits.ts';
 import {
   observeProgress,
@@ -343,7 +344,7 @@ function serializeCall(
   limits: LibraryLimits,
 ): SerializedCall {
   const value = toAttachedValue(event, args);
-  const sentArgs = value ? [args[0], null, ...args.slice(2)] : args;
+  const sentArgs = value ? [args[0], null, ...args.slice(2)] : args.map((arg) => encodeClamp(event, arg));
   const text = JSON.stringify([id, event, header, ...sentArgs]);
   checkRequestSize(limits, text, args, value?.length);
   return { text, value };

@@ -68,7 +68,9 @@ export class EphemeralKeys implements Invoker {
   ): MaybePromise<ReplyOf<N, 'stored'>> {
     const { effect } = OPERATION_TABLE[name];
     const isEphemeral = effect === 'put' && isRecord(userOptions) && userOptions['ephemeral'] === true;
-    const mayAffectOwnedKey = this.#keys.size > 0 && effect !== undefined && effect !== 'lease';
+    // The peer refuses to patch an ephemeral key.
+    const changesKey = effect !== undefined && effect !== 'lease' && effect !== 'patch';
+    const mayAffectOwnedKey = this.#keys.size > 0 && changesKey;
     if (!isEphemeral && !mayAffectOwnedKey) {
       return this.#inner.call(name, args, userOptions, context);
     }

@@ -36,6 +36,7 @@ import type {
 import { isRecord } from '../model/base/is-json.ts';
 import type { ViewOptions } from '../contract/types/view.ts';
 import { View } from './live-view.ts';
+import { createPatch } from './patch.ts';
 import { createTake } from './take.ts';
 
 /**
@@ -201,6 +202,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
   return {
     getOrSet: createGetOrSet(guard, encode, (key, text) => decode(schema, key, text)),
     set: (key, value, options) => guard.call('set', () => encode(key, value), options),
+    patch: createPatch(guard, userSchema),
     setMany: (rows, options) =>
       guard.call('setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
     batch: (changes, options) =>

@@ -31,8 +31,8 @@ export class Lifetime {
   readonly session: DatabaseSession | undefined;
   /** Receives the problems that fail no call. */
   readonly onWarning: (warning: RumeurError) => void;
-  /** Orders the calls of the keys that a `take` is using. The first `take` creates it. */
-  takeOrder: CallOrder | undefined;
+  /** Orders the calls of the keys that a composed call, such as `take`, is using. The first one creates it. */
+  composedOrder: CallOrder | undefined;
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
   readonly #flushes = new Set<() => void>();

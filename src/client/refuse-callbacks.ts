@@ -10,6 +10,7 @@ type Method = (...args: unknown[]) => unknown;
 /** The number of leading arguments that a method checks itself, because they include a value or a callback. */
 const LEADING_ARGUMENTS: Readonly<Record<string, number>> = {
   set: 2,
+  patch: 2,
   publish: 2,
   getOrSet: 2,
   transaction: 1,

@@ -2,7 +2,7 @@ import type { KeyValueStore } from '../contract/database.ts';
 import { checkOptionNames } from '../contract/key-value-validation.ts';
 import type { BucketOption } from '../contract/types/options.ts';
 import { RumeurError } from '../model/base/errors.ts';
-import { type CallGuard, TAKE_STEP } from './call-guard.ts';
+import { type CallGuard, COMPOSED_STEP } from './call-guard.ts';
 import { listCallKeys } from '../contract/operations/call-keys.ts';
 import type { Lifetime } from './lifetime.ts';
 
@@ -52,8 +52,8 @@ export function createTake(
     guard.run(options, () => {
       checkOptionNames(options, ['bucket', 'signal']);
       const keys = listCallKeys('delete', key, guard.prepareOptions(options));
-      const stepOptions = { ...options, [TAKE_STEP]: true };
-      return guard.runInTurn(keys, 'read', () => readAndDelete<T>(key, stepOptions));
+      const stepOptions = { ...options, [COMPOSED_STEP]: true };
+      return guard.runInTurn(keys, 'read', () => readAndDelete<T>(key, stepOptions), true);
     });
 }
 

@@ -18,6 +18,7 @@ import type {
   FeedItem,
   EntryOptions,
   FeedOptions,
+  Fields,
   GetOrSetOptions,
   IncrementOptions,
   IncrementResult,
@@ -29,8 +30,10 @@ import type {
   Loader,
   Message,
   MutationResult,
+  PatchOptions,
   PeerChange,
   ReadOptions,
+  RemovableField,
   ScanOptions,
   SetOptions,
   SetResult,
@@ -118,6 +121,25 @@ export interface KeyValueStore extends KeyReader {
    */
   set<T>(key: string, value: T & AsValue<T>, options?: SetOptions): Promise<SetResult>;
   /**
+   * Sets some top-level fields of an object, and removes those of the option `remove`. The other fields, the TTL
+   * and the tags stay. A nested object replaces its whole field, and `null` is stored as `null`.
+   *
+   * ```ts
+   * await db.patch('order:7', { state: 'done' }, { remove: ['note'] });
+   * ```
+   *
+   * The bucket must have the policy `record`, `lww` or `leader`. In a healthy cluster, concurrent patches of
+   * different fields lose nothing. Only `record` also merges them across a partition, or with a concurrent `set`.
+   * @throws `NOT_FOUND` if the key is absent; `VALUE_INVALID` if its value or `fields` is no object, or for a field
+   *   named `__proto__`; `ARGUMENT_INVALID` for a field that is `undefined`; `TOO_LARGE` if the result would be;
+   *   `INVALID_STATE` for an ephemeral key; the errors of `set`
+   */
+  patch<T extends object>(
+    key: string,
+    fields: Partial<T> & AsValue<Partial<T>>,
+    options?: PatchOptions,
+  ): Promise<SetResult>;
+  /**
    * Returns the value of a key. If the key is absent, calls `load` and stores its result, unless that is
    * `undefined`. Concurrent callers on this database share one load. Each gets the value as `get` would
    * return it, so a `Date` becomes a string.
@@ -201,7 +223,8 @@ export interface KeyValueStore extends KeyReader {
    * Adds to a counter, and returns the new total as this peer sees it, with its expiry. The bucket must have
    * the `counter` or `leader` policy.
    * @param by an integer, default 1; negative to decrement
-   * @throws the errors of `set`, and `VALUE_INVALID` if the sum would not be a safe integer
+   * @throws the errors of `set`; `OUT_OF_BOUNDS` if the change would cross `min` or `max`; `VALUE_INVALID` if the
+   *   sum would not be a safe integer
    */
   incr(
     key: string,
@@ -278,7 +301,8 @@ export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'buck
  * programs may have written the value. An invalid value fails the call, or ends the stream, with
  * `VALUE_INVALID`. A write also fails with that code if the schema rejects its own output after a JSON round
  * trip, as `z.date()` does. `incr`, `sadd` and `srem` fail with `ARGUMENT_INVALID`, because the schema cannot
- * check a value that the peer computes.
+ * check a value that the peer computes. `patch` reads the object first, validates the whole result, and starts
+ * again if the object changes meanwhile.
  *
  * `T` is the type that reads return, and `Input` is the type that writes accept.
  */
@@ -302,6 +326,12 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   entries(range?: WithoutBucket<ScanOptions>): AsyncStream<KeyValue<T>>;
   /** See {@link KeyValueStore.set}. */
   set(key: string, value: Input, options?: WithoutBucket<SetOptions>): Promise<SetResult>;
+  /** See {@link KeyValueStore.patch}. Only optional fields can be removed. */
+  patch(
+    key: string,
+    fields: Fields<Input>,
+    options?: WithoutBucket<PatchOptions<RemovableField<Input>>>,
+  ): Promise<SetResult>;
   /** See {@link KeyValueStore.getOrSet}. */
   getOrSet<Loaded extends Input | undefined>(
     key: string,

@@ -78,7 +78,7 @@ export type Schemas = typeof schemas;
  * supplies the next argument.
  */
 export interface Route {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE';
   readonly path: string;
   /** Set if the reply is a list. The HTTP response wraps the list in a field with this name. */
   readonly list?: string;

@@ -58,10 +58,10 @@ export interface Argument<T = unknown> extends Parameter {
   /** Set to keep the argument out of the audit log. */
   readonly secret?: true;
   /**
-   * Set if the argument is sent as the HTTP body, which is either a value or a list of changes. Numbers in
-   * the body keep their full precision.
+   * Set if the argument is sent as the HTTP body, which is a value, the fields of a patch or a list of changes.
+   * Numbers in the body keep their full precision.
    */
-  readonly httpBody?: 'value' | 'changes';
+  readonly httpBody?: 'value' | 'fields' | 'changes';
   /** Validates and converts the argument. @throws RumeurError */
   readonly parse: (value: unknown, context: ParseContext, options: RawOption) => T;
   /** Converts a parsed argument back to one with values as stored text. Default: the parsed argument. */

@@ -64,10 +64,16 @@ export const OPTIONS = {
     Number.MAX_SAFE_INTEGER,
   ),
   min: integerOption(
-    'the lowest result; a lower result is raised to this value. One peer applies it for the whole cluster, as with `ifVersion`',
+    'a decrease below this value fails with `OUT_OF_BOUNDS`. An absent key counts as 0. One peer checks it for the whole cluster, as with `ifVersion`',
     Number.MIN_SAFE_INTEGER,
     Number.MAX_SAFE_INTEGER,
   ),
+  max: integerOption(
+    'like `min`, for an increase above this value',
+    Number.MIN_SAFE_INTEGER,
+    Number.MAX_SAFE_INTEGER,
+  ),
+  clamp: flagOption('instead of failing, limit the result to `min` and `max`'),
   evict: flagOption(
     'remove the peer permanently: all peers refuse it, and tombstone collection stops waiting for it',
     {

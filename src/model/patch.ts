@@ -2,9 +2,31 @@
  * Patches work on JSON text. Parsing the object would round its long integers, and reorder numeric names.
  */
 import { RumeurError } from './base/errors.ts';
-import { listProperties } from './base/json-text.ts';
-import { isBinaryText, measureValueBytes } from './base/stored-value.ts';
+import { describeJsonType, listProperties } from './base/json-text.ts';
+import { measureValueBytes } from './base/stored-value.ts';
+import type { Cell } from './cell.ts';
+import { dotToText } from './vector/dot.ts';
 import type { PatchOp } from './write-op.ts';
+
+const BASE_OUTDATED = { reason: 'base-outdated' } as const;
+
+/** Whether a patch has failed only because of its `base`, so that the client should validate it again. */
+export const isBaseOutdated = ({ details }: RumeurError): boolean =>
+  details?.['reason'] === BASE_OUTDATED.reason;
+
+/**
+ * @param visible the current values of the key
+ * @throws RumeurError `NOT_FOUND`, `PRECONDITION_FAILED`
+ */
+export function checkPatchTarget(visible: Cell, { key, base }: PatchOp): void {
+  const current = visible.at(-1);
+  if (!current) throw createNothingToPatchError(key);
+  if (base === undefined || base === dotToText(current)) return;
+  throw new RumeurError('PRECONDITION_FAILED', `'${key}' has changed since the schema checked the patch`, {
+    hint: 'nothing was written; retry when fewer clients change the key',
+    details: BASE_OUTDATED,
+  });
+}
 
 /**
  * Returns the text of an object with the changes of `op`. A changed field keeps its position.
@@ -48,16 +70,8 @@ export const createNothingToPatchError = (key: string): RumeurError =>
 const createNoObjectError = (key: string, current: string): RumeurError =>
   new RumeurError(
     'VALUE_INVALID',
-    `cannot patch '${key}': its value is ${describeText(current)}, not an object`,
+    `cannot patch '${key}': its value is ${describeJsonType(current)}, not an object`,
     {
       hint: 'replace the value with set',
     },
   );
-
-function describeText(text: string): string {
-  if (isBinaryText(text)) return 'binary data';
-  if (text.startsWith('[')) return 'an array';
-  if (text.startsWith('"')) return 'a string';
-  if (text === 'null') return 'null';
-  return text === 'true' || text === 'false' ? 'a boolean' : 'a number';
-}

@@ -125,6 +125,11 @@ export interface PatchOp {
   readonly patch: readonly FieldChange[];
   /** The limit for the result: `limits.valueBytes` of the peer that received the call. */
   readonly maxBytes: number;
+  /**
+   * The version for which a client has validated the result. Unlike `ifVersion`, it is no part of the caller's
+   * request: a retry with the same idempotency key may have another one, and its failure is not recorded.
+   */
+  readonly base?: string;
   /** See `PutOp.ifVersion`. */
   readonly ifVersion?: string | null;
   /** See `PutOp.idempotencyKey`. */

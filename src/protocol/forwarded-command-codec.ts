@@ -50,6 +50,7 @@ export const createIncrementFields = () => ({
 export const createPatchFields = () => ({
   patch: z.array(z.tuple([z.string(), z.string().nullable()])),
   maxBytes: z.int(),
+  base: z.string().exactOptional(),
 });
 
 export const createLockModeSchema = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);

@@ -54,12 +54,17 @@ export function describeCall(
   }
   const target = isPinned ? 'pinned' : findTarget(traits, options);
   const readOnlyKeys = listReadOnlyKeys(name, args[0], options, keys);
-  const access = findPrefixAccess(traits) ?? getAccess(traits);
+  const access = findPrefixAccess(traits) ?? getAccess(traits, options);
   return { name, traits, target, bucket, keys, readOnlyKeys, access, options };
 }
 
-function getAccess({ isWrite, effect }: OperationTraits): KeyAccess {
-  if (effect === 'increment') return 'increment';
+function getAccess(
+  { isWrite, effect }: OperationTraits,
+  { min, max, clamp }: CallRoute['options'],
+): KeyAccess {
+  // Whether a bound refuses an increment depends on the increments before it.
+  const mayRefuse = (min ?? max) !== undefined && !clamp;
+  if (effect === 'increment' && !mayRefuse) return 'increment';
   // Two writes may go to different peers, or be retried, so they must not overlap.
   return isWrite ? 'exclusive' : 'read';
 }

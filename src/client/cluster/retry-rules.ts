@@ -33,6 +33,8 @@ const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
 /** The rejections that an idempotency record stores, or that prove that the write was applied. */
 const DEFINITE_OUTCOMES: ReadonlySet<ErrorCode> = new Set([
   'PRECONDITION_FAILED',
+  'OUT_OF_BOUNDS',
+  'NOT_FOUND',
   'EXISTS',
   'VALUE_INVALID',
   'QUORUM_NOT_REACHED',

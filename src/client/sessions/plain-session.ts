@@ -25,7 +25,7 @@ import { REPLIES_EVENT, type ReplyPacket } from '../../contract/pipelining.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 
 /** A peer returns these errors only after it has executed a call, so it was not behind the session. */
-const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];
+const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS', 'OUT_OF_BOUNDS', 'NOT_FOUND'];
 
 /** One attempt of a call. */
 export interface RemoteRequest<N extends OperationName> {

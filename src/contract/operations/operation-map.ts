@@ -86,7 +86,7 @@ type HolderOptions = Shared<'bucket'> & { id?: string };
 type SetMemberArgs = [key: string, members: string | readonly string[]];
 type CounterCall = Call<
   [key: string, by: number],
-  CommitOptions & Shared<'ttlMs' | 'expiresAt' | 'min'>,
+  CommitOptions & Shared<'ttlMs' | 'expiresAt' | 'min' | 'max' | 'clamp'>,
   IncrementResult & SetResult
 >;
 
@@ -112,6 +112,11 @@ interface OperationMap<E extends Encoding = 'json'> {
         restores?: string;
       },
     SetResult & { restoreToken?: string }
+  >;
+  patch: Call<
+    [key: string, fields: unknown],
+    CommitOptions & Shared<'raw' | 'ifVersion'> & { remove?: readonly string[]; base?: string },
+    SetResult
   >;
   setMany: Call<
     [pairs: readonly (readonly [key: string, value: unknown])[]],

@@ -38,15 +38,16 @@ type OtherSubject =
 /**
  * What a write does to the keys that it names.
  * - `put`: stores the second argument.
+ * - `patch`: changes the fields of the second argument and of the option `remove`.
  * - `batch`: stores or deletes each item.
  * - `delete`: outside a leader bucket, it may take several commits, and fail after the first.
- * - `increment`: has the same effect in any order, so increments need not wait for each other.
+ * - `increment`: has the same effect in any order unless a bound refuses it, so increments need not wait for each other.
  * - `addMembers`, `removeMembers`: the second argument lists members of a set.
  * - `renew`: changes only the TTL.
  * - `lease`: changes no value, and is safe to repeat.
  */
 type KeyEffect =
-  'put' | 'batch' | 'delete' | 'increment' | 'addMembers' | 'removeMembers' | 'renew' | 'lease';
+  'put' | 'patch' | 'batch' | 'delete' | 'increment' | 'addMembers' | 'removeMembers' | 'renew' | 'lease';
 
 export interface OperationTraits {
   /** What a call acts on. */
@@ -115,6 +116,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   size: read('key', NO_JWT, NONE, 1),
   getMany: read('keyList', JWT, 'consistency', 1),
   set: write('key', JWT, 'acks', 2, 'put'),
+  patch: write('key', JWT, 'acks', 2, 'patch'),
   setMany: write('keyList', JWT, 'acks', 1, 'batch'),
   batch: write('keyList', JWT, 'acks', 1, 'batch'),
   delete: write('key', JWT, 'acks', 1, 'delete'),

@@ -97,8 +97,31 @@ export interface GetOrSetOptions extends BucketOption, Pick<WriteOptions, 'ttlMs
 /** Computes a value for `getOrSet`. Its `signal` is aborted when all waiting callers have aborted. */
 export type Loader<T> = (context: { readonly signal: AbortSignal }) => T | PromiseLike<T>;
 
+/** The options of `patch`. */
+export interface PatchOptions<Name extends string = string>
+  extends BucketOption, CommitOptions, ConditionOption, Pick<WriteOptions, 'ifVersion'> {
+  /** Up to 1,000 names of top-level fields to remove. A name that the object lacks is ignored. */
+  readonly remove?: readonly Name[] | undefined;
+}
+
+/**
+ * The range of a counter. One peer checks it for the whole cluster, as with `ifVersion`. Outside a leader bucket,
+ * each side of a partition has its own such peer, so their sum can leave the range.
+ */
+export interface BoundOptions {
+  /**
+   * A decrease below this integer changes nothing, and fails with `OUT_OF_BOUNDS`. `details.value` of the error is
+   * the current value. An absent key counts as 0. An increase always passes `min`.
+   */
+  readonly min?: number | undefined;
+  /** Like `min`, for an increase above this integer. */
+  readonly max?: number | undefined;
+  /** Limits the result to `min` and `max` instead of failing. Default: false. */
+  readonly clamp?: boolean | undefined;
+}
+
 /** The options of `incr`. */
-export interface IncrementOptions extends CommitOptions {
+export interface IncrementOptions extends CommitOptions, BoundOptions {
   /**
    * The TTL of the counter in milliseconds. Default: no expiry. It applies only if this increment creates the
    * counter. Later increments do not extend the TTL, so the counter measures a fixed time window. The first
@@ -107,12 +130,6 @@ export interface IncrementOptions extends CommitOptions {
   readonly ttlMs?: number | undefined;
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
-  /**
-   * The lowest result, an integer. A lower result is raised to this value in the same write. One peer
-   * applies it for the whole cluster, as with `ifVersion`.
-   * Default: no minimum.
-   */
-  readonly min?: number | undefined;
 }
 
 /** The options for retries and acknowledgements of a write. */

@@ -34,6 +34,18 @@ export type IfSet<T, Then> = (Json extends T ? string[] : T) extends infer Value
     : never
   : never;
 
+/** What `patch` accepts in a bucket of `T`: some of its fields. It is `never` unless `T` can be an object. */
+export type Fields<T> = unknown extends T ? object : Partial<ObjectsOf<T>>;
+
+/** The names of the fields that an object of the type `T` may lack. */
+export type RemovableField<T> = unknown extends T ? string : OptionalName<ObjectsOf<T>>;
+
+type ObjectsOf<T> = Exclude<Extract<T, object>, readonly unknown[] | Uint8Array>;
+
+type OptionalName<T> = T extends unknown
+  ? { [K in keyof T & string]: Partial<Pick<T, K>> extends Pick<T, K> ? K : never }[keyof T & string]
+  : never;
+
 type Fits<A, B> = [A] extends [B] ? true : false;
 
 type KnownOr<T, Fallback> = [T] extends [infer Known] ? (unknown extends Known ? Fallback : Known) : never;

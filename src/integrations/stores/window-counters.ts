@@ -39,7 +39,7 @@ export class WindowCounters {
       const acks = bucket.defaults.acks ?? (isAsynchronous ? 1 : undefined);
       // The bound sends the increment to the deciding peer. It also removes the negative count that refunds on
       // both sides of a partition can leave.
-      return bucket.incr(key, cost, { min: cost, ttlMs: windowMs, acks });
+      return bucket.incr(key, cost, { min: cost, clamp: true, ttlMs: windowMs, acks });
     });
     const { value, expiresAt } = await counted.catch((cause: unknown) => this.#rethrowWithHint(cause));
     return toUsage(value, expiresAt);
@@ -51,7 +51,9 @@ export class WindowCounters {
     if (!counter) return undefined;
     // If the window ends after the read, `expiresAt` keeps this call from starting another one.
     const { expiresAt } = counter;
-    const { value } = await this.#call(id, (bucket, key) => bucket.incr(key, -cost, { expiresAt, min }));
+    const { value } = await this.#call(id, (bucket, key) =>
+      bucket.incr(key, -cost, { expiresAt, min, clamp: true }),
+    );
     return toUsage(value, expiresAt);
   }
 

@@ -5,6 +5,7 @@
  * nesting cannot overflow the stack.
  */
 import { tryParseJson } from './is-json.ts';
+import { isBinaryText } from './stored-value.ts';
 
 /** The name of an object's property, and the JSON text of its value. */
 export type JsonProperty = readonly [name: string, value: string];
@@ -51,6 +52,16 @@ function readValue(property: string): string {
   const nameEnd = findClosingQuote(property, property.indexOf('"'));
   const colon = property.indexOf(':', nameEnd);
   return property.slice(colon + 1);
+}
+
+/** Names the type of a stored value, as in `an array`. */
+export function describeJsonType(text: string): string {
+  if (isBinaryText(text)) return 'binary data';
+  if (text.startsWith('{')) return 'an object';
+  if (text.startsWith('[')) return 'an array';
+  if (text.startsWith('"')) return 'a string';
+  if (text === 'null') return 'null';
+  return text === 'true' || text === 'false' ? 'a boolean' : 'a number';
 }
 
 /** Removes the white space between tokens. */

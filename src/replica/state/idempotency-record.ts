@@ -5,6 +5,7 @@ import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command
 import type { Entry } from '../../model/entry.ts';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.ts';
 import { buildMeta } from '../../model/entry-metadata.ts';
+import { isBaseOutdated } from '../../model/patch.ts';
 import type { LocalOp } from '../../model/write-op.ts';
 import type { WriteContent } from '../../model/policies/policy.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
@@ -44,7 +45,9 @@ export interface IdempotencyRecord {
  * error.
  */
 export const isFinalRejection = (error: unknown): error is RumeurError =>
-  error instanceof RumeurError && (FINAL_CODES as readonly ErrorCode[]).includes(error.code);
+  error instanceof RumeurError &&
+  (FINAL_CODES as readonly ErrorCode[]).includes(error.code) &&
+  !isBaseOutdated(error);
 
 /**
  * Hashes everything that the client asked for: keys, values, conditions, contexts, tags and TTLs. A retry has
@@ -53,13 +56,13 @@ export const isFinalRejection = (error: unknown): error is RumeurError =>
 export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string =>
   hashText(JSON.stringify(ops.map(listFields), encodeField));
 
-/**
- * Lists the fields of an op for the fingerprint. It leaves out `expiresAt` if this peer computed it from a
- * TTL, the causal dependencies and this peer's size limit, because those values differ between retries.
- */
+/** The fields of an op that may differ between retries. So does an `expiresAt` that this peer computed from a TTL. */
+const FIELDS_OF_ATTEMPT: ReadonlySet<string> = new Set(['causes', 'maxBytes', 'base']);
+
+/** Lists the fields of an op for the fingerprint. */
 function listFields(op: LocalOp | LeaderOp): unknown[] {
   const fields = Object.entries(op).filter(([name, value]) => {
-    if (value === undefined || name === 'causes' || name === 'maxBytes') return false;
+    if (value === undefined || FIELDS_OF_ATTEMPT.has(name)) return false;
     const isComputedExpiry = name === 'expiresAt' && 'ttlMs' in op;
     return !isComputedExpiry;
   });

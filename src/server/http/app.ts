@@ -32,7 +32,15 @@ import { normalizeError } from './errors.ts';
 import { addHealthProbes } from './monitoring/health-probes.ts';
 import { addMetrics, type MetricsOptions } from './monitoring/metrics.ts';
 import { trackRequest, trackStream } from './monitoring/track-requests.ts';
-import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.ts';
+import {
+  addMethodDiscovery,
+  findRoute,
+  normalizeMethod,
+  getPath,
+  METHODS,
+  PATHS,
+  STREAMS,
+} from './route-matching.ts';
 import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.ts';
 import { InflightBytesLimiter } from './inflight-bytes-limiter.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
@@ -85,10 +93,9 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   addMethodDiscovery(app);
   if (allowedOrigins.length > 0) {
-    const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
     await app.register(cors, {
       origin: [...allowedOrigins],
-      methods,
+      methods: METHODS,
       exposedHeaders: ['etag', 'retry-after', SESSION_HEADER],
     });
   }

@@ -59,6 +59,21 @@ export function parseContentType(headers: Headers): MIMEType | undefined {
   }
 }
 
+/** In these formats, `null` removes a field, a nested object is merged, or the body lists operations. */
+const OTHER_PATCH_TYPES = ['application/merge-patch+json', 'application/json-patch+json'];
+
+/** @throws RumeurError `ARGUMENT_INVALID`, with the status 415 */
+export function checkPatchType(headers: Headers): void {
+  const type = parseContentType(headers)?.essence ?? '';
+  if (!OTHER_PATCH_TYPES.includes(type)) return;
+  throw new UnsupportedRequest(
+    HTTP_STATUS.unsupportedMediaType,
+    `${type} is not supported`,
+    'send the top-level fields to set as application/json, and remove a field with ?remove=name',
+    { 'accept-patch': 'application/json' },
+  );
+}
+
 const SEND_UNCOMPRESSED = 'send the body uncompressed';
 
 /**

@@ -14,7 +14,7 @@ import {
 } from '../../contract/parameter-builders.ts';
 import { parseWithinHeap } from '../../services/dispatcher.ts';
 import { parseConditions } from './etag.ts';
-import { checkBody, parseContentType } from './request-encoding-checks.ts';
+import { checkBody, checkPatchType, parseContentType } from './request-encoding-checks.ts';
 import type { RouteMatch } from './route-matching.ts';
 
 /** The parts of an HTTP request that operations use. */
@@ -41,14 +41,15 @@ const NO_BODY = 'pass options as query parameters, such as ?ttl=60';
 
 /**
  * Options that are not accepted as query parameters. Over HTTP, they are set through a header, the body
- * format or the `ttl` parameter. Only the library uses `purpose`.
+ * format or the `ttl` parameter. Only the library uses `purpose` and `base`.
  */
-const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName>([
+const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName | 'base'>([
   'raw',
   'ifVersion',
   'ttlMs',
   'idempotencyKey',
   'purpose',
+  'base',
 ]);
 const queryOptions = new WeakMap<OptionSet, OptionSet>();
 
@@ -88,6 +89,12 @@ function buildCall({ operation, argument }: RouteMatch, request: RequestParts, o
   }
   if (body.httpBody === 'value') {
     return { subject, args: [...pathArgs, readBodyValue(request)], options: { raw: true, ...options } };
+  }
+  if (body.httpBody === 'fields') {
+    checkPatchType(request.headers);
+    // A patch that only removes fields needs no body.
+    const fields = readBodyText(request) || '{}';
+    return { subject, args: [...pathArgs, fields], options: { raw: true, ...options } };
   }
   if (body.httpBody === 'changes') {
     return { subject, args: [parseChanges(readBodyText(request))], options: { raw: true, ...options } };

@@ -87,7 +87,9 @@ export function findRoute(method: string, path: string): RouteMatch | undefined 
 
 /** Lists the methods for which a path has an operation. */
 const listOperationMethods = (path: string): Method[] =>
-  (['GET', 'PUT', 'POST', 'DELETE'] as const).filter((method) => findRoute(method, path) !== undefined);
+  (['GET', 'PUT', 'PATCH', 'POST', 'DELETE'] as const).filter(
+    (method) => findRoute(method, path) !== undefined,
+  );
 
 export const normalizeMethod = (method: string): string => (method === 'HEAD' ? 'GET' : method);
 
@@ -97,7 +99,7 @@ export function getPath(request: FastifyRequest): string {
   return end < 0 ? url : url.slice(0, end);
 }
 
-const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
+export const METHODS = ['GET', 'HEAD', 'PUT', 'PATCH', 'POST', 'DELETE'];
 
 function matchesPattern(path: string, pattern: string): boolean {
   if (!pattern.endsWith('*')) return path === pattern;

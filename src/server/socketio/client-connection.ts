@@ -40,6 +40,7 @@ import {
   type SessionUpdate,
   WAIT_SHARE,
 } from '../../contract/client-handshake.ts';
+import { decodeClamp } from '../../contract/operations/clamp-option.ts';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Options } from '../../contract/shared-options.ts';
@@ -282,7 +283,8 @@ export class ClientConnection implements FullCaller {
       this.#flow.admit(event);
       let operation = findOperation(event);
       const header = parseHeader(rawHeader);
-      const { args, options } = parseCall(operation, payload, header);
+      const { args, options: sentOptions } = parseCall(operation, payload, header);
+      const options = this.isLibrary ? decodeClamp(operation.name, sentOptions) : sentOptions;
       this.expiry?.check(header);
       const { requires, elapsedMs } = header;
       if (requires) operation = withReplayCondition(this.services.placement, operation, requires);

@@ -63,7 +63,7 @@ export class StoredBytesLimiter {
     const bucket = this.#engine.bucket(bucketName);
     // Such a bucket writes only the members that change.
     if (bucket.policy.storesSetMembers) return;
-    // A subject cannot use `touch`, so its call changes a set that is stored as one value.
+    // A subject cannot use `touch`, so its call parses an object, or a set that is stored as one value.
     this.#chargeValue(callerId, bucket, key, isSubject(callerId) ? SET_VALUE_COST : 1);
   }
 

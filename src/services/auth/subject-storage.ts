@@ -15,6 +15,9 @@ import { sleep } from '../../plumbing/async/abort.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
 import { getBucket } from '../../contract/shared-options.ts';
+import { listFieldChanges } from '../../contract/patch-fields.ts';
+import type { PatchOptions } from '../../contract/types/options.ts';
+import { changeFields } from '../../model/patch.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import type { Cell } from '../../model/cell.ts';
@@ -149,7 +152,8 @@ export class SubjectStorage {
     start: () => MaybePromise<R>,
     attempt: Attempt,
   ): Promise<R> {
-    const ops = listOps(write, bucket.policy);
+    const isPatch = write.operation.traits?.effect === 'patch';
+    const ops = isPatch ? [this.#predictPatch(write, bucket)] : listOps(write, bucket.policy);
     for (const op of ops as readonly PutOp[]) {
       if (op.tags) checkKeptTags(op, filterVisible(this.#reads.reader.cell(bucket, op.key), this.#clock));
     }
@@ -202,6 +206,16 @@ export class SubjectStorage {
     return ended.then(() => result);
   }
 
+  /** Describes a patch as a put. A pending write of the key may change the result, which `#measureGrowths` allows for. */
+  #predictPatch({ args, options }: SubjectCall, bucket: BucketState): RawPutOp {
+    const [key, fields] = args as [string, string];
+    const { remove } = options as PatchOptions;
+    const patch = listFieldChanges(fields, remove);
+    const current = this.#reads.reader.read(bucket, key);
+    const isObject = typeof current === 'string' && current.startsWith('{');
+    return { key, value: isObject ? changeFields({ key, patch }, current) : fields };
+  }
+
   /** A count sees a set in a leader bucket as one key, so the cap applies to the members of each such set. */
   #overfillsLeaderSet({ args }: SubjectCall, bucket: BucketState): boolean {
     const [key, added] = args as [string, string[]];
@@ -236,10 +250,16 @@ export class SubjectStorage {
       const isPinned = earlier?.isPinned ?? (usesConsensus && this.#hasVersion(cell, op.ifVersion));
       const storedKey = { bucket: bucket.name, key: op.key };
       const stored = this.#measure(cell);
-      const before = earlier?.after ?? area.findReserved(storedKey) ?? stored;
+      const reserved = area.findReserved(storedKey);
+      const before = earlier?.after ?? reserved ?? stored;
       // A write with a context may add a sibling, and replace nothing.
       const hasContext = (op.context ?? write.options.context) !== undefined;
-      const after = predictUsage(before, op, hasContext || isLeaderSetAdd(write, bucket.policy));
+      const keepsValue = hasContext || isLeaderSetAdd(write, bucket.policy);
+      // After pending writes, a patch adds at most its fields.
+      const isQueuedPatch = reserved !== undefined && write.operation.traits?.effect === 'patch';
+      const after = isQueuedPatch
+        ? predictUsage(before, { key: '', value: write.args[1] as string }, true)
+        : predictUsage(before, op, keepsValue);
       changes.set(op.key, { bucket: bucket.name, key: op.key, stored, after, isPinned });
     }
     const growths = new Map<StorageArea, Growth>();
@@ -402,6 +422,7 @@ function listOps(
       return storesSetMembers ? listMemberOps(PRESENT) : [{ key, value: JSON.stringify(args[1]) }];
     case 'removeMembers':
       return storesSetMembers ? listMemberOps(null) : [{ key, value: null }];
+    case 'patch':
     case 'renew':
     case 'lease':
     case undefined:

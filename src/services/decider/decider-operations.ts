@@ -9,7 +9,8 @@ import { type Intervals, isIntervals } from '../../model/base/intervals.ts';
 import type { Ticket } from '../../model/decider/votes.ts';
 import { contextFromText, contextToText } from '../../model/policies/client-causal-context.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
-import { toTextOp } from '../../model/write-op.ts';
+import { type PutOp, toTextOp } from '../../model/write-op.ts';
+import { createPatchFields } from '../../protocol/forwarded-command-codec.ts';
 import type { Caller, Operation } from '../define-operation.ts';
 import { ownerSchema } from '../ephemeral/operations.ts';
 import { definePeerOperation } from '../placement/peer-operation.ts';
@@ -44,9 +45,17 @@ const put = z.strictObject({
   tags: z.array(z.string()).exactOptional(),
   owner: ownerSchema.exactOptional(),
 });
+const patch = z.strictObject({ ...opFields, ...createPatchFields(), ifVersion: put.shape.ifVersion });
+const increment = z.strictObject({
+  ...opFields,
+  increment: z.int(),
+  min: z.int().exactOptional(),
+  max: z.int().exactOptional(),
+  clamp: z.boolean().exactOptional(),
+});
 const write = z.union([
-  z.object({ ops: z.array(put) }),
-  z.object({ increment: z.strictObject({ ...opFields, increment: z.int(), min: z.int().exactOptional() }) }),
+  z.object({ ops: z.array(z.union([put, patch])) }),
+  z.object({ increment }),
   z.object({ members: z.strictObject({ ...opFields, members: z.array(z.string()), areIn: z.boolean() }) }),
 ]);
 const decisionRequest = z.object({
@@ -84,11 +93,11 @@ function encodeWrite(decided: DecidedWrite): object {
 
 function decodeWrite(encoded: z.output<typeof write>): DecidedWrite {
   if (!('ops' in encoded)) return encoded;
-  const ops = encoded.ops.map(({ context, ...op }) =>
-    context === undefined ? op : { ...op, context: contextFromText(context) },
-  );
-  return { ops };
+  return { ops: encoded.ops.map((op) => ('patch' in op ? op : decodePut(op))) };
 }
+
+const decodePut = ({ context, ...op }: z.output<typeof put>): PutOp =>
+  context === undefined ? op : { ...op, context: contextFromText(context) };
 
 const encodeOutcome = (outcome: unknown): object =>
   outcome instanceof RumeurError ? { error: outcome.toBody() } : { result: outcome };

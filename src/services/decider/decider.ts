@@ -8,7 +8,10 @@ import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { IncrementOp, RawWriteOp } from '../../model/write-op.ts';
 import type { ConditionalCalls } from './conditional-calls.ts';
 
-type IncrementSettings = Pick<IncrementOptions, 'ttlMs' | 'expiresAt' | 'min' | 'idempotencyKey'>;
+type IncrementSettings = Pick<
+  IncrementOptions,
+  'ttlMs' | 'expiresAt' | 'min' | 'max' | 'clamp' | 'idempotencyKey'
+>;
 
 /** The arguments of `KvService.write`, `increment` or `changeSetMembers`. */
 export type DecidedWrite =

@@ -22,6 +22,8 @@ export function isConditional({ operation, args, options }: ParsedCall, engine: 
   const { policy } = engine.bucket(getBucket(options));
   if (policy.usesConsensus) return false;
   if (hasCondition(options)) return true;
+  // A policy that combines concurrent writes loses no patch. Only a client's schema makes it depend on the others.
+  if (effect === 'patch') return !policy.aggregate || 'base' in options;
   const isFirstWriteWins = policy.superseder === 'older';
   if (effect === 'put') return isFirstWriteWins;
   if (effect !== 'batch') return false;
@@ -29,8 +31,8 @@ export function isConditional({ operation, args, options }: ParsedCall, engine: 
   return isFirstWriteWins || ops.some(hasCondition);
 }
 
-function hasCondition({ ifVersion, min, idempotencyKey }: Options): boolean {
-  if (ifVersion !== undefined || min !== undefined) return true;
+function hasCondition({ ifVersion, min, max, idempotencyKey }: Options): boolean {
+  if (ifVersion !== undefined || min !== undefined || max !== undefined) return true;
   return idempotencyKey !== undefined && !isRetryKey(idempotencyKey);
 }
 

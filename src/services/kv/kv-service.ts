@@ -46,6 +46,7 @@ import { findCopyError } from './reads/find-copy-error.ts';
 import { createNotServingError } from '../../model/placement/not-serving-error.ts';
 import { retryWhileCatchingUp } from './retry-while-catching-up.ts';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.ts';
+import { parseBounds } from './writes/bounds.ts';
 import { PendingValues } from './writes/pending-values.ts';
 import { LoadLeases } from './writes/load-leases.ts';
 import type { RuleFilter } from './tags/invalidation-rules.ts';
@@ -315,22 +316,22 @@ export class KvService implements Reads, EngineListener {
 
   /**
    * @param by a safe integer, negative to decrement
-   * @throws `VALUE_INVALID` if the sum would not be a safe integer
+   * @throws `OUT_OF_BOUNDS`; `VALUE_INVALID` if the sum would not be a safe integer
    */
   increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult> {
     const bucket = requireFeature(this.#engine, name, 'counters', 'set a value that is a number');
     const decideBy = findDecisionDeadline(options);
     if (decideBy !== undefined) {
-      const { ttlMs, expiresAt, min, idempotencyKey } = options ?? {};
-      const increment = { key, increment: by, ttlMs, expiresAt, min, idempotencyKey };
+      const { ttlMs, expiresAt, min, max, clamp, idempotencyKey } = options ?? {};
+      const increment = { key, increment: by, ttlMs, expiresAt, min, max, clamp, idempotencyKey };
       return this.#dependencies.getDecider().submit(name, { increment }, decideBy);
     }
     return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
   }
 
   #buildIncrement(key: string, increment: number, options: IncrementOptions = {}): IncrementOp {
-    const { ttlMs, expiresAt, min } = options;
-    const op = min === undefined ? { key, increment } : { key, increment, min };
+    const { ttlMs, expiresAt } = options;
+    const op = { key, increment, ...parseBounds(options) };
     if (ttlMs === undefined && expiresAt === undefined) return op;
     const resolved = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
     return { expiresAt: resolved, ...op, ...(ttlMs !== undefined && { ttlMs }) };

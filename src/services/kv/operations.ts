@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { invalidArgument } from '../../model/base/errors.ts';
 import { parseDotWriterId } from '../../model/vector/dot.ts';
 import {
   AMOUNT,
@@ -31,21 +31,17 @@ import { type Caller, defineOperation, type HandlerReply, type Operation } from 
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.ts';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import {
-  createLeaseError,
-  type PutOp,
-  type RawWriteOp,
-  toTextPut,
-  type WriteOp,
-} from '../../model/write-op.ts';
+import { createLeaseError, type PutOp, toTextPut, type WriteOp } from '../../model/write-op.ts';
 import type { StoredValue } from '../../model/base/stored-value.ts';
 import { countKeys } from '../placement/count-keys.ts';
-import { routeKeyList, routeScan } from '../placement/route-call.ts';
+import { routeByKey, routeKeyList, routeScan } from '../placement/route-call.ts';
 import { BULK_DELETE_OPERATIONS } from './writes/bulk-delete-operations.ts';
+import { parseBounds, requireBoundSupport } from './writes/bounds.ts';
+import { PATCH_OPERATION } from './writes/patch-operation.ts';
+import { COMMIT_OPTIONS, toWritten, writeOne } from './writes/write-one.ts';
 import { checkAttachments } from './reads/check-attachments.ts';
 import type { ReadBudget } from './reads/read-budget.ts';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.ts';
-import { isQuorum } from '../../model/base/acks.ts';
 import { checkSince, isBehindCacheFeed, SINCE_OPTIONS } from '../watch/check-since.ts';
 import type { SetResult } from '../../contract/types/options.ts';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.ts';
@@ -60,7 +56,6 @@ const KEYS: Argument<string[]> = {
 };
 
 const PAGE = ['prefix', 'from', 'to', 'after', 'reverse', 'limit'] as const;
-const COMMIT_OPTIONS = { ...pickOptions('idempotencyKey', 'acks', 'timeoutMs'), ...CONDITION_OPTIONS };
 
 const NOT_FOUND = { value: null, found: false } as const;
 
@@ -72,16 +67,21 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
     name,
     summary,
     args: [KEY, AMOUNT],
-    options: { ...pickOptions('bucket', 'ttlMs', 'expiresAt', 'min'), ...COMMIT_OPTIONS },
+    options: { ...pickOptions('bucket', 'ttlMs', 'expiresAt', 'min', 'max', 'clamp'), ...COMMIT_OPTIONS },
     output: ({ reply, written, ackedBy }) =>
       reply(z.strictObject({ value: z.int(), expiresAt: z.number().exactOptional(), ...written, ackedBy })),
     access: 'write',
     resource: 'content',
     policies: ['counter', 'leader'],
     http: { method: 'POST', path: `/key/{key}/${name}` },
-    uses: ['kv', 'storedBytes'],
+    uses: ['engine', 'kv', 'storedBytes'],
+    route: (call) => {
+      requireBoundSupport(call.caller.services.engine, parseBounds(call.options));
+      return routeByKey(call);
+    },
     handler: async (caller, [key, by = 1], options) => {
       const { services } = caller;
+      requireBoundSupport(services.engine, parseBounds(options));
       const bucket = getBucket(options);
       const subject = findSubjectId(caller);
       if (subject) services.storedBytes.chargeIncrement(subject, bucket, key);
@@ -141,6 +141,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       );
     },
   }),
+  PATCH_OPERATION,
   defineOperation({
     name: 'delete',
     summary: 'deletes a key',
@@ -493,31 +494,6 @@ export function toPageReply<T, Formatted>(
 const unchanged = <T>(result: T): T => result;
 
 const toAllWritten = (results: WriteResult[]): SetResult[] => results.map(toWritten);
-
-const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => ({
-  version,
-  timestamp,
-});
-
-/**
- * Writes one key. This is the hot path, so it creates only one extra promise unless it needs a quorum.
- */
-function writeOne<T extends Partial<SetResult>>(
-  caller: Caller<'kv'>,
-  op: RawWriteOp,
-  options: Options,
-  format: (result: WriteResult) => T,
-): Promise<Reply<T>> {
-  const bucket = getBucket(options);
-  return caller.write(bucket, [op], options).then((results) => {
-    const result = results[0];
-    if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
-    const value = format(result);
-    if (!isQuorum(options.acks)) return { value };
-    const quorum = awaitQuorum(caller.services.kv, bucket, op.key, value, options);
-    return quorum.then((acked) => ({ value: acked }));
-  });
-}
 
 const NOT_WITH_LEASE = ['ifVersion', 'context', 'idempotencyKey', 'ephemeral', 'restores'];
 

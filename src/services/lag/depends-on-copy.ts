@@ -26,7 +26,7 @@ export function dependsOnCopy(call: WaitingCall, engine: Engine, isStarting: boo
   if (!traits || policy.usesConsensus) return false;
   // `clear` deletes the keys that it finds in the local copy.
   if (!traits.isWrite || traits.subject === 'prefix') return true;
-  if (traits.effect === 'renew' || isConditional(call, engine)) return true;
+  if (traits.effect === 'renew' || traits.effect === 'patch' || isConditional(call, engine)) return true;
   // An increment returns the sum. After a lag, its wait would slow down a busy counter.
   if (traits.effect === 'increment') return isStarting;
   // Without blind writes, a removal cancels only the writes that this peer has.

@@ -8,7 +8,7 @@ import type { Entry } from '../../../model/entry.ts';
 import { toRecordId } from '../../../model/idempotency-record-keys.ts';
 import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.ts';
 import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.ts';
-import { createNothingToPatchError } from '../../../model/patch.ts';
+import { checkPatchTarget } from '../../../model/patch.ts';
 import { patchEntry } from '../../../model/policies/lww.ts';
 import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.ts';
 import { stampToText } from '../../../model/timestamp.ts';
@@ -90,6 +90,7 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     const cell = own ? [own] : pending.get(turn, op.key);
     const visible = filterVisible(cell, now);
     if ('ifVersion' in op) checkPrecondition(visible, op);
+    if ('patch' in op) checkPatchTarget(visible, op);
     // Limit the bytes read, so that a few small ops cannot make the leader rewrite large values many times.
     const readsStoredValue = !('value' in op);
     if (readsStoredValue) bytesRead += visible[0]?.value?.length ?? 0;
@@ -137,10 +138,7 @@ function toWrittenRow(found: boolean, entry: Entry, lastIndex: number): OpResult
 function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): KeyChange {
   if ('increment' in op) return applyIncrement(op, current);
   if ('members' in op) return changeSetMembers(op, current);
-  if ('patch' in op) {
-    if (!current) throw createNothingToPatchError(op.key);
-    return patchEntry(op, current);
-  }
+  if ('patch' in op) return patchEntry(op, current as Entry);
   if ('touch' in op) {
     if (!current) return {};
     return { value: current.value, meta: buildMeta(op.expiresAt, current.meta?.tags) };

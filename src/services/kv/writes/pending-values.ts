@@ -1,4 +1,4 @@
-import type { RawLocalOp } from '../../../model/write-op.ts';
+import { estimateOpSize, type RawLocalOp } from '../../../model/write-op.ts';
 
 /** A smaller write is not tracked. Writing it again costs little more than any other call. */
 const MIN_TRACKED_BYTES = 1024;
@@ -18,6 +18,7 @@ export class PendingValues {
   trackOps(bucket: string, ops: readonly RawLocalOp[], written: Promise<unknown>): void {
     for (const op of ops) {
       if ('value' in op) this.track(bucket, op.key, op.value?.length ?? 0, written);
+      else if ('patch' in op) this.track(bucket, op.key, estimateOpSize(op), written);
     }
   }
 

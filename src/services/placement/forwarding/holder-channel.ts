@@ -1,6 +1,8 @@
 import { MAX_PAGE_BYTES } from '../../../contract/limits.ts';
 import { andThen, type MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import type { Reply } from '../../../contract/operation.ts';
+import { decodeClamp } from '../../../contract/operations/clamp-option.ts';
+import { PROTOCOL_18 } from '../../../contract/operations/protocol-18-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { FairShare } from '../../../model/base/fair-share.ts';
 import { isSystemBucket } from '../../../model/base/ids.ts';
@@ -81,7 +83,9 @@ export class HolderChannel {
   execute(call: PacketOf<'call'>): MaybePromise<void> {
     const { name, callerId, owner, deadline, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
-    const options = validateOptions(operation, call.options);
+    const sentOptions =
+      this.#stream.protocol === PROTOCOL_18 ? decodeClamp(name, call.options) : call.options;
+    const options = validateOptions(operation, sentOptions);
     const needsCopy = !isBackupCall(name, options) && !VOTE_OPERATIONS.includes(operation);
     if (needsCopy) this.#admit(operation, options.bucket, callerId);
     const caller: Caller = {

@@ -1,4 +1,5 @@
 import type { Reply } from '../../../contract/operation.ts';
+import { encodeClamp } from '../../../contract/operations/clamp-option.ts';
 import { PROTOCOL_18, toProtocol18Options } from '../../../contract/operations/protocol-18-options.ts';
 import type { Options } from '../../../contract/shared-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
@@ -66,7 +67,8 @@ export class OriginChannel implements Channel {
     const owner = 'ephemeral' in options ? caller.getOwner?.() : undefined;
     const sentAt = performance.now();
     const callDeadline = findDeadline(options);
-    const known = this.#stream.protocol === PROTOCOL_18 ? toProtocol18Options(name, options) : options;
+    const known =
+      this.#stream.protocol === PROTOCOL_18 ? encodeClamp(name, toProtocol18Options(name, options)) : options;
     this.#stream.send({
       type: 'call',
       channel: this.id,

@@ -1,0 +1,24 @@
+/*
+ * In release 0.1.0, `min` clamps, and the option `clamp` is unknown. The calls of library clients, and calls on a link
+ * of protocol 18, therefore state `clamp` unless they mean that. A peer of 0.1.0 then refuses what it would mishandle.
+ */
+import { isRecord } from '../../model/base/is-json.ts';
+import { findTraits } from './operation-table.ts';
+
+const isBoundedIncrement = (name: string, options: unknown): options is Record<string, unknown> =>
+  isRecord(options) &&
+  (options['min'] !== undefined || options['max'] !== undefined) &&
+  findTraits(name)?.effect === 'increment';
+
+/** Returns the options of a call as they are sent. */
+export function encodeClamp<T>(name: string, options: T): T {
+  if (!isBoundedIncrement(name, options)) return options;
+  const { clamp = false, ...rest } = options;
+  const isImplied = clamp === true && options['max'] === undefined;
+  return (isImplied ? rest : { ...rest, clamp }) as T;
+}
+
+/** The inverse of `encodeClamp`. */
+export function decodeClamp<T>(name: string, options: T): T {
+  return isBoundedIncrement(name, options) ? { clamp: true, ...options } : options;
+}
