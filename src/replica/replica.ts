@@ -416,6 +416,7 @@ function openCore(
     isPartialView: false,
     sparseBuckets: new Set(),
     flushes: 0,
+    flushedUpTo: 0,
     isRecovered: !stored.isPartial,
     isVacating: false,
     isRetiring: false,

@@ -124,12 +124,13 @@ export class Inbox {
   /**
    * Queues a write.
    * @param bytes the size from `estimateOpSize`
+   * @param isLaterPart whether the write continues a commit across buckets, whose parts must share an entry
    * @returns true if the write starts a new queue entry, or false if it joins the last entry
    */
-  write(write: LocalWrite, bytes: number): boolean {
+  write(write: LocalWrite, bytes: number, isLaterPart = false): boolean {
     const last = this.#inputs.at(-1);
     const hasCapacity = this.#turnBytes < MAX_TURN_BYTES && this.#turnWrites < MAX_TURN_WRITES;
-    if (last?.kind === 'writes' && hasCapacity) {
+    if (last?.kind === 'writes' && (hasCapacity || isLaterPart)) {
       (last.writes as LocalWrite[]).push(write);
       this.#turnBytes += bytes;
       this.#turnWrites += write.ops.length;

@@ -53,6 +53,8 @@ interface OutgoingDelta {
   readonly beyond: Map<WriterId, number>;
   /** Taken for the first chunk, because the store may lack the writes of the turn that brings the request. */
   snapshot: BucketSnapshot | undefined;
+  /** The flush that the snapshot waits for (rule "flush before send"). */
+  awaitedFlush: number;
   /** The number of chunks that the requester is ready to receive. */
   credit: number;
   nextChunk: number;
@@ -101,6 +103,7 @@ export class DeltaSource {
       covered: request.vector.clone(),
       beyond: new Map(),
       snapshot: undefined,
+      awaitedFlush: 0,
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
       nextChunk: 0,
       isPaused: false,
@@ -159,7 +162,11 @@ export class DeltaSource {
 
   /** Whether a chunk could be sent now. */
   get canSend(): boolean {
-    return this.#serving.some((serving) => isReady(serving) && !serving.link.closing);
+    return this.#serving.some((serving) => this.#isReady(serving) && !serving.link.closing);
+  }
+
+  #isReady({ credit, isPaused, awaitedFlush }: OutgoingDelta): boolean {
+    return credit > 0 && !isPaused && awaitedFlush <= this.#core.flushedUpTo;
   }
 
   get isBusy(): boolean {
@@ -182,7 +189,7 @@ export class DeltaSource {
         postponed.push(serving);
         continue;
       }
-      const hasMore = isReady(serving) ? this.#serveOne(turn, serving) : true;
+      const hasMore = this.#isReady(serving) ? this.#serveOne(turn, serving) : true;
       if (hasMore) unfinished.push(serving);
     }
     this.#serving = [...postponed, ...unfinished];
@@ -199,7 +206,11 @@ export class DeltaSource {
       refuseOutdated(turn, link, request);
       return false;
     }
-    serving.snapshot ??= new BucketSnapshot(this.#core, bucket, serving.covered, serving.beyond);
+    if (!serving.snapshot) {
+      serving.snapshot = new BucketSnapshot(this.#core, bucket, serving.covered, serving.beyond);
+      serving.awaitedFlush = bucket.commitFlush;
+    }
+    if (!this.#isReady(serving)) return true;
     const { snapshot } = serving;
     // The next request shows which of the newer writes the requester has, so it is cheaper than a new snapshot.
     if (!snapshot.isIntact) {
@@ -306,8 +317,6 @@ export class DeltaSource {
     return { entries, exhausted: true };
   }
 }
-
-const isReady = ({ credit, isPaused }: OutgoingDelta): boolean => credit > 0 && !isPaused;
 
 /** Whether the snapshot has writes that the broadcast may be delivering (rule "pause"). */
 function needsPause({ request, covered, nextChunk }: OutgoingDelta, { vector }: BucketSnapshot): boolean {

@@ -98,6 +98,8 @@ export interface BucketState {
    * writes are not pushed until a neighbour has sent its vector. `RollbackDetector` maintains this flag.
    */
   withholdsWrites: boolean;
+  /** The flush that stores the last commit across buckets with a part in this one (rule "flush before send"). */
+  commitFlush: number;
   /**
    * The postponed writes. They are tracked per link, because another neighbour may be able to deliver the
    * same writes now.
@@ -150,6 +152,7 @@ export function openBucket(
     ownSeq: 0,
     ownSeqAtOpen: 0,
     withholdsWrites: false,
+    commitFlush: 0,
     deferred: new Map(),
     writerLimitLoggedAt: -Infinity,
     backoff: new PeerBackoff(),

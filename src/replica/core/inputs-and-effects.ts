@@ -28,7 +28,15 @@ import type { DialFailure } from '../../model/links/dial-failures.ts';
 export interface LocalWrite {
   readonly bucket: BucketName;
   readonly ops: readonly RawLocalOp[];
+  /**
+   * Set on the first part of a commit across buckets: the number of consecutive writes that are applied together or
+   * not at all. Each is in another bucket, and they have the same idempotency key.
+   */
+  readonly partCount?: number;
 }
+
+/** The results of each part of a commit, or the error that rejects all parts. */
+export type CommitOutcome = readonly (readonly OpResult[])[] | RumeurError;
 
 /** When a wait runs out, in milliseconds of this peer's awake time. Both limits default to `Infinity`. */
 export interface WaitLimits {

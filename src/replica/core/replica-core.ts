@@ -208,6 +208,8 @@ export interface ReplicaCore {
   sparseBuckets: ReadonlySet<BucketName>;
   /** The number of flushes requested so far. */
   flushes: number;
+  /** The number of the last flush that has completed. */
+  flushedUpTo: number;
   /**
    * `false` until the writes recovered from a corrupt store have been replayed. In the meantime, this peer
    * does not announce its version vectors or garbage-collect tombstones. The recovered writes may include
@@ -304,3 +306,7 @@ export function isFullMesh(core: ReplicaCore): boolean {
   if (core.isPartialView || !core.options.discovery) return false;
   return activeLinks(core).every(({ hello }) => hello?.url !== null);
 }
+
+/** Whether a crash could still lose a commit across buckets, so that no local write of this bucket may be sent. */
+export const hasUnflushedCommit = ({ flushedUpTo }: ReplicaCore, { commitFlush }: BucketState): boolean =>
+  commitFlush > flushedUpTo;

@@ -14,7 +14,7 @@ import type {
   RepairStart,
 } from '../../protocol/messages.ts';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.ts';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
+import { getSharedBucket, hasUnflushedCommit, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import type { RangeLevel } from '../../protocol/hash-tree-blocks.ts';
 import { MAX_READ_BYTES } from './limits.ts';
@@ -49,6 +49,14 @@ interface RepairResponse {
   readonly cost: number;
 }
 
+/** A response whose entries wait for a flush (rule "flush before send"). */
+interface HeldResponse {
+  readonly link: Link;
+  readonly bucket: BucketState;
+  readonly mark: number;
+  readonly bytes: Uint8Array;
+}
+
 /**
  * Answers repair requests from the current contents of the store. It never changes data, and keeps no session
  * state apart from the pending requests.
@@ -65,6 +73,8 @@ export class RepairResponder {
    * them.
    */
   readonly #budgets = new QuickLRU<PeerId, TokenBucket>({ maxSize: MIN_TRACKED });
+  /** At most one for each link and bucket. */
+  #held: HeldResponse[] = [];
 
   constructor(core: ReplicaCore) {
     this.#core = core;
@@ -82,9 +92,23 @@ export class RepairResponder {
     }
     const requests = getOrCreate(this.#requests, link, () => new Map());
     requests.set(bucket, query);
+    this.#dropHeld(link, bucket);
+  }
+
+  #dropHeld(link: Link, bucket: BucketState): void {
+    this.#held = this.#held.filter((held) => held.link !== link || held.bucket !== bucket);
+  }
+
+  #sendFlushed(turn: Turn): void {
+    const { flushedUpTo } = this.#core;
+    for (const { link, mark, bytes } of this.#held) {
+      if (mark <= flushedUpTo) turn.sendBytes(link, bytes);
+    }
+    this.#held = this.#held.filter(({ link, mark }) => mark > flushedUpTo && !link.closing);
   }
 
   onUnshared(link: Link, bucket: BucketState): void {
+    this.#dropHeld(link, bucket);
     const requests = this.#requests.get(link);
     if (!requests) return;
     requests.delete(bucket);
@@ -93,6 +117,7 @@ export class RepairResponder {
 
   /** Serves one request per link. Stops early once it has spent `UNITS_PER_TURN` work units. */
   wake(turn: Turn): void {
+    this.#sendFlushed(turn);
     if (turn.hasWritten) return;
     let budget = UNITS_PER_TURN;
     for (const [link, requests] of [...this.#requests]) {
@@ -133,7 +158,9 @@ export class RepairResponder {
       query.type === 'compare' ? this.#compareBlocks(bucket, query) : this.#answerListing(bucket, query);
     const sent = message.type === 'differ' ? compressResponse(message, bucket.name, link.patches) : message;
     const bytes = encodeMessage(sent);
-    turn.sendBytes(link, bytes);
+    const mustWait = message.type === 'answer' && hasUnflushedCommit(this.#core, bucket);
+    if (mustWait) this.#held.push({ link, bucket, mark: bucket.commitFlush, bytes });
+    else turn.sendBytes(link, bytes);
     return cost + bytes.length / BYTES_PER_UNIT;
   }
 
@@ -162,10 +189,11 @@ export class RepairResponder {
   }
 
   get isBusy(): boolean {
-    return this.#requests.size > 0;
+    return this.#requests.size > 0 || this.#held.length > 0;
   }
 
   nextWakeAt(now: number): number {
+    if (this.#held.some(({ mark }) => mark <= this.#core.flushedUpTo)) return now;
     let next = Infinity;
     for (const link of this.#requests.keys()) next = Math.min(next, this.#readyAt(link, now));
     return next;

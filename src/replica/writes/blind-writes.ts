@@ -15,7 +15,7 @@ import type { BucketState } from '../core/bucket-state.ts';
 import { readClusterTime } from '../core/clock-offset.ts';
 import type { FrameUpdate } from '../core/frame-update.ts';
 import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.ts';
-import type { ReplicaCore } from '../core/replica-core.ts';
+import { hasUnflushedCommit, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import { findWriterLimitError } from '../state/vector-limits.ts';
 
@@ -38,13 +38,15 @@ export function writeBlind(
   const drafts = new Map<BucketState, FrameDraft>();
   let draft: FrameDraft | undefined;
   for (let i = 0; i < writes.length && core.memory === 'ok'; i++) {
-    const { bucket: name, ops } = writes[i] as LocalWrite;
+    const { bucket: name, ops, partCount = 1 } = writes[i] as LocalWrite;
     const op = ops[0];
-    if (!op || ops.length > 1 || !isBlind(op)) break;
+    if (!op || ops.length > 1 || partCount > 1 || !isBlind(op)) break;
     // Consecutive writes to one bucket reuse its draft without a lookup.
     const bucket = draft?.bucket.name === name ? draft.bucket : core.buckets.get(name);
     if (bucket?.copy !== 'serving') break;
     if (!bucket.policy.hasBlindWrites) break;
+    // A frame is pushed at once.
+    if (hasUnflushedCommit(core, bucket)) break;
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     // Start a new frame if the bucket has no draft yet, or if its draft is full.
     if (!draft?.hasRoom(op)) {

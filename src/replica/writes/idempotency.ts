@@ -3,12 +3,14 @@ import type { OpResultRow } from '../../model/consensus/leader-command-types.ts'
 import { dotFromText, dotToText } from '../../model/vector/dot.ts';
 import { compareWrites } from '../../model/entry.ts';
 import {
+  hashText,
   isRuleKey,
   readRecordId,
   toRecordId,
   RECORD_PREFIX,
   RECORD_TTL_MS,
 } from '../../model/idempotency-record-keys.ts';
+import { toUserName } from '../../model/placement/stored-names.ts';
 import type { LocalOp } from '../../model/write-op.ts';
 import type { WriteContent } from '../../model/policies/policy.ts';
 import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.ts';
@@ -25,7 +27,7 @@ import {
   isFinalRejection,
   type RecordedOutcome,
 } from '../state/idempotency-record.ts';
-import type { OpResult, WriteOutcome } from '../core/inputs-and-effects.ts';
+import type { CommitOutcome, OpResult } from '../core/inputs-and-effects.ts';
 import type { Turn } from '../core/turn.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { type Cell, isPermanent } from '../../model/cell.ts';
@@ -35,41 +37,80 @@ import { subtract } from '../../model/base/intervals.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import { findPeerWithWrites } from '../sync/outdated-neighbours.ts';
 
-/** A write with an idempotency key, to any bucket other than a leader bucket. */
-export interface IdempotentWrite {
+/** The ops of a commit in one bucket. */
+interface Part {
   readonly bucket: BucketState;
-  readonly idempotencyKey: string;
   readonly ops: readonly LocalOp[];
+}
+
+/** A commit with an idempotency key, to buckets without a leader. */
+export interface IdempotentWrite {
+  readonly parts: readonly Part[];
+  readonly idempotencyKey: string;
   /** Applies the ops, or rejects all of them. */
-  readonly execute: () => WriteOutcome;
-  /** Writes one more entry in the same atomic batch, directly after the entries written by `execute`. */
-  readonly append: (key: string, content: WriteContent) => void;
+  readonly execute: () => CommitOutcome;
+  /** Writes one more entry in the atomic batch of a bucket, directly after the entries written by `execute`. */
+  readonly append: (bucket: BucketState, key: string, content: WriteContent) => void;
 }
 
 /**
  * If this peer has a record for the idempotency key, returns the recorded outcome. Otherwise it executes the
- * write and records the outcome. No-ops and final rejections are recorded too.
+ * write and records the outcome. No-ops and final rejections are recorded too. Each part has its own record, because
+ * another peer may receive any part first.
  */
-export function writeIdempotent(core: ReplicaCore, turn: Turn, write: IdempotentWrite): WriteOutcome {
-  const { bucket, ops } = write;
+export function writeIdempotent(core: ReplicaCore, turn: Turn, write: IdempotentWrite): CommitOutcome {
+  const { parts } = write;
   const recordId = toRecordId(write.idempotencyKey);
-  const fingerprint = fingerprintRequest(ops);
-  const recorded = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
-  if (recorded instanceof RumeurError) return recorded;
-  if (recorded) return recorded.map((row, i) => toResult(row, ops[i]?.key ?? ''));
-  const unsure = ops.find((op) => 'increment' in op && mayLackRecord(core, turn, bucket, op.key));
-  if (unsure) return createMissingRecordError(unsure.key);
+  const fingerprint = fingerprintParts(parts);
+  const recorded = parts.map(({ bucket }) =>
+    findOutcome(readRecords(core, turn, bucket, recordId), fingerprint),
+  );
+  if (recorded.some((outcome) => outcome !== undefined)) return replay(parts, recorded);
+  for (const { bucket, ops } of parts) {
+    const unsure = ops.find((op) => 'increment' in op && mayLackRecord(core, turn, bucket, op.key));
+    if (unsure) return createMissingRecordError(unsure.key);
+  }
   const capacityError = core.idempotency.checkCapacity(recordId);
   const written = capacityError ?? write.execute();
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
-  const outcome = written instanceof RumeurError ? written : written.map(toRow);
-  // Append the record's own dot (write id) to make its key unique. Records then never overwrite each other,
-  // regardless of the bucket's policy.
-  const key = recordId + dotToText({ writerId: core.writerId, seq: bucket.ownSeq + 1 });
   const clusterTime = readClusterTime(core, turn);
-  write.append(key, encodeRecord({ fingerprint, outcome }, clusterTime));
+  for (const [i, { bucket }] of parts.entries()) {
+    const outcome = written instanceof RumeurError ? written : (written[i] ?? []).map(toRow);
+    // Append the record's own dot (write id) to make its key unique. Records then never overwrite each other,
+    // regardless of the bucket's policy.
+    const key = recordId + dotToText({ writerId: core.writerId, seq: bucket.ownSeq + 1 });
+    write.append(bucket, key, encodeRecord({ fingerprint, outcome }, clusterTime));
+  }
   return written;
 }
+
+function fingerprintParts(parts: readonly Part[]): string {
+  const [first] = parts;
+  if (first && parts.length === 1) return fingerprintRequest(first.ops);
+  return hashText(JSON.stringify(parts.map(({ bucket, ops }) => [bucket.name, fingerprintRequest(ops)])));
+}
+
+/** @param recorded for each part, the outcome of which this peer has a record */
+function replay(parts: readonly Part[], recorded: readonly (RecordedOutcome | undefined)[]): CommitOutcome {
+  const rejection = recorded.find((outcome) => outcome instanceof RumeurError);
+  if (rejection && !recorded.some((outcome) => Array.isArray(outcome))) return rejection;
+  const results: OpResult[][] = [];
+  for (const [i, { bucket, ops }] of parts.entries()) {
+    const rows = recorded[i];
+    if (rows === undefined || rows instanceof RumeurError) return createMissingPartError(bucket);
+    results.push(rows.map((row, position) => toResult(row, ops[position]?.key ?? '')));
+  }
+  return results;
+}
+
+const RETRY_HINT = 'retry with the same idempotency key, later or at another peer';
+
+const createMissingPartError = ({ name }: BucketState): RumeurError =>
+  new RumeurError(
+    'CATCHING_UP',
+    `another peer has applied this commit, and its part in bucket '${toUserName(name)}' has not arrived yet`,
+    { hint: RETRY_HINT },
+  );
 
 /**
  * Whether a counter may include an increment whose record is still in transit. A total includes all earlier
@@ -92,9 +133,7 @@ const createMissingRecordError = (key: string): RumeurError =>
   new RumeurError(
     'CATCHING_UP',
     `this peer lacks earlier writes, and does not know whether '${key}' already includes this increment`,
-    {
-      hint: 'retry with the same idempotency key, later or at another peer',
-    },
+    { hint: RETRY_HINT },
   );
 
 /** Returns the records of an idempotency key, oldest first. */

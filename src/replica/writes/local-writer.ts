@@ -20,15 +20,16 @@ import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-siz
 import type { BucketState } from '../core/bucket-state.ts';
 import { isExhausted } from '../core/hybrid-clock.ts';
 import { readClusterTime, findClockError } from '../core/clock-offset.ts';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import type { ReplicaCore } from '../core/replica-core.ts';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.ts';
 import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.ts';
-import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.ts';
+import type { CommitOutcome, LocalWrite, OpResult } from '../core/inputs-and-effects.ts';
 import type { Turn } from '../core/turn.ts';
 import { findWriterLimitError } from '../state/vector-limits.ts';
 import { writeBlind } from './blind-writes.ts';
 import { writeIdempotent } from './idempotency.ts';
 import { checkLoad, rankByLoadStart } from './leased-writes.ts';
+import type { WritePublisher } from './write-publisher.ts';
 
 /** Each counter write stores the run id, so it is short. Five characters have 30 random bits. */
 const RUN_ID_LENGTH = 5;
@@ -52,11 +53,17 @@ interface TextWrite extends LocalWrite {
 /** An entry that a batch is about to write. */
 type Planned = SizedWrite & { readonly above: Stamp | undefined };
 
-/** Reserves room for an idempotency record as the last entry of a write. */
-interface RecordSlot {
-  /** The atomic batch to which the record must be added. It is absent if the ops wrote nothing. */
-  batch?: OpenBatch | undefined;
+/** The validated ops of a commit in one bucket. */
+interface ValidatedPart {
+  readonly bucket: BucketState;
+  readonly ops: readonly LocalOp[];
+  /** Empty if a key occurs twice. Each op is then prepared again, after the earlier ops have been applied. */
+  readonly prepared: readonly Prepared[];
+  readonly planned: readonly Planned[];
 }
+
+/** Reserves room for an idempotency record as the last entry of each part: the atomic batch that it must join. */
+type RecordSlots = Map<BucketState, OpenBatch | undefined>;
 
 /** New entries, by bucket. */
 type NewEntries = Map<BucketState, Entry[]>;
@@ -70,21 +77,13 @@ export class LocalWriter {
   liveHosts: ReadonlySet<string> = new Set();
   readonly #core: ReplicaCore;
   readonly #runId: string;
-  /**
-   * Idempotent writes that are waiting for a flush. They are broadcast only once they and their idempotency
-   * records are on disk. Otherwise a crash could lose the record while other peers still have the write, and
-   * a retry would then apply the write twice.
-   */
-  readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
+  readonly #publisher: WritePublisher;
 
-  constructor(core: ReplicaCore) {
+  constructor(core: ReplicaCore, publisher: WritePublisher) {
     this.#core = core;
+    this.#publisher = publisher;
     this.#runId = core.self.session.slice(0, RUN_ID_LENGTH);
     for (const bucket of core.buckets.values()) resumeSeq(core, bucket);
-  }
-
-  onBucketClosed(bucket: BucketState): void {
-    for (const { fresh } of this.#awaitingFlush) fresh.delete(bucket);
   }
 
   /**
@@ -100,7 +99,7 @@ export class LocalWriter {
   write(turn: Turn, writes: readonly LocalWrite[], origin: 'caller' | 'internal' = 'caller'): void {
     const hasCaller = origin === 'caller';
     const fresh: NewEntries = new Map();
-    const delayed: NewEntries = new Map();
+    const idempotent: NewEntries = new Map();
     const rejection = findClockError(this.#core, turn);
     // Check whether the logical clock ran ahead of the wall clock. Skip the check if the wall clock is known
     // to be wrong, because a wrong wall clock can make a correct timestamp appear to be in the future.
@@ -113,19 +112,25 @@ export class LocalWriter {
     // Internal writes come one at a time, so they gain nothing from sharing a frame.
     const mayWriteBlind = hasCaller && !rejection;
     const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes, this.liveHosts) : [];
-    for (const write of writes.slice(outcomes.length)) {
-      const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
-      const bucket = this.#core.buckets.get(write.bucket);
-      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
-      const newEntries = isDelayed ? delayed : fresh;
-      const textWrite = { bucket: write.bucket, ops: write.ops.map(toTextOp) };
-      outcomes.push(this.#execute(turn, textWrite, newEntries, rejection ?? limitError));
+    for (let write = writes[outcomes.length]; write; write = writes[outcomes.length]) {
+      const parts = writes.slice(outcomes.length, outcomes.length + (write.partCount ?? 1)).map(toTextWrite);
+      const limitError = hasCaller ? this.#findLimitError(parts) : undefined;
+      const newEntries = write.ops[0]?.idempotencyKey === undefined ? fresh : idempotent;
+      const outcome = this.#execute(turn, parts, newEntries, rejection ?? limitError);
+      if (outcome instanceof RumeurError) outcomes.push(...parts.map(() => outcome));
+      else outcomes.push(...outcome);
     }
     if (hasCaller) turn.writeOutcomes = outcomes;
-    for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
-    if (delayed.size === 0) return;
-    for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
-    this.#awaitingFlush.push({ mark: turn.requestFlush(this.#core), fresh: delayed });
+    for (const [bucket, entries] of fresh) this.#publisher.publish(turn, bucket, entries);
+    for (const [bucket, entries] of idempotent) this.#publisher.publish(turn, bucket, entries, true);
+  }
+
+  #findLimitError(parts: readonly TextWrite[]): RumeurError | undefined {
+    for (const { bucket } of parts) {
+      const error = findWriterLimitError(this.#core, this.#core.buckets.get(bucket));
+      if (error) return error;
+    }
+    return undefined;
   }
 
   /** Takes a new writer id if a write would build on earlier writes of the current id that are missing. */
@@ -141,76 +146,66 @@ export class LocalWriter {
     turn.emit({ kind: 'writerIdAbandoned', writer });
   }
 
-  /** Broadcasts the writes that were waiting for this flush. */
-  onFlushed(turn: Turn, upTo: number): void {
-    for (;;) {
-      const oldest = this.#awaitingFlush[0];
-      if (!oldest || oldest.mark > upTo) return;
-      this.#awaitingFlush.shift();
-      for (const [bucket, entries] of oldest.fresh) {
-        turn.emit({ kind: 'wrote', bucket, entries, wasDelayed: true });
-      }
-    }
-  }
-
   #execute(
     turn: Turn,
-    write: TextWrite,
+    parts: readonly TextWrite[],
     fresh: NewEntries,
     rejection: RumeurError | undefined,
-  ): WriteOutcome {
-    const idempotencyKey = write.ops[0]?.idempotencyKey;
-    if (idempotencyKey === undefined) return rejection ?? this.#applyWrite(turn, write, fresh);
-    const bucket = this.#core.buckets.get(write.bucket);
-    // Without a local copy there is no record to look up, and `#applyWrite` returns the error.
-    if (!bucket) return rejection ?? this.#applyWrite(turn, write, fresh);
-    const slot: RecordSlot = {};
+  ): CommitOutcome {
+    const { buckets } = this.#core;
+    const idempotencyKey = parts[0]?.ops[0]?.idempotencyKey;
+    // Without a local copy there is no record to look up, and `#commit` returns the error.
+    if (idempotencyKey === undefined || parts.some(({ bucket }) => !buckets.has(bucket))) {
+      return rejection ?? this.#commit(turn, parts, fresh);
+    }
+    const slots: RecordSlots = new Map();
     return writeIdempotent(this.#core, turn, {
-      bucket,
+      parts: parts.map(({ bucket, ops }) => ({ bucket: buckets.get(bucket) as BucketState, ops })),
       idempotencyKey,
-      ops: write.ops,
-      execute: () => rejection ?? this.#applyWrite(turn, write, fresh, slot),
-      append: (key, content) => {
-        const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
-        getOrCreate(fresh, bucket, () => []).push(record);
+      execute: () => rejection ?? this.#commit(turn, parts, fresh, slots),
+      append: (bucket, key, content) => {
+        const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slots.get(bucket));
+        getOrCreate(fresh, bucket, createEntryList).push(record);
       },
     });
   }
 
-  /**
-   * Applies either all ops of a write or none of them. Every op is validated before the first op is applied.
-   */
-  #applyWrite(turn: Turn, write: TextWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
-    const bucket = this.#core.buckets.get(write.bucket);
-    if (!bucket && !this.#core.placement.catalog.findOwner(write.bucket)) {
-      return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(write.bucket)}'`);
-    }
-    if (bucket?.copy !== 'serving') return createNotServingError(this.#core.placement.catalog, write.bucket);
-    const { ops } = write;
-    // Allocate the arrays at their exact size, because most writes have only one op. An array that grows by
-    // `push` would reserve many unused slots.
-    const prepared = new Array<Prepared | undefined>(ops.length);
-    let batch: OpenBatch | undefined;
+  /** Applies either all ops of all parts or none. Every op is validated before the first op is applied. */
+  #commit(turn: Turn, parts: readonly TextWrite[], fresh: NewEntries, slots?: RecordSlots): CommitOutcome {
+    let validated: ValidatedPart[];
+    let stamp: Stamp | undefined;
     try {
-      if (ops.length === 1 && !slot) {
-        prepared[0] = this.#validateOp(turn, bucket, ops[0] as LocalOp);
-      } else {
-        const extraEntries = slot ? [planRecord(ops.length)] : [];
-        batch = this.#validateBatch(turn, bucket, ops, prepared, extraEntries);
-      }
-      if (slot) slot.batch = batch;
+      validated = parts.map((part) => this.#validatePart(turn, part, slots !== undefined));
+      stamp = this.#assignStamp(turn, validated);
     } catch (error) {
       // Validation stores nothing, so even a bug that a client's input provokes here fails only this write.
       return toRumeurError(error);
     }
-    const entries = getOrCreate(fresh, bucket, createEntryList);
+    return validated.map((part) => {
+      const { bucket, planned } = part;
+      const first = bucket.ownSeq + 1;
+      const isBatch = planned.length > 1;
+      const batch = stamp !== undefined && isBatch ? { stamp, range: { first, last: first } } : undefined;
+      slots?.set(bucket, batch);
+      if (parts.length > 1) bucket.commitFlush = turn.requestFlush(this.#core);
+      return this.#applyPart(turn, part, getOrCreate(fresh, bucket, createEntryList), batch, stamp);
+    });
+  }
+
+  /** @param entries receives the new entries */
+  #applyPart(
+    turn: Turn,
+    { bucket, ops, prepared }: ValidatedPart,
+    entries: Entry[],
+    batch: OpenBatch | undefined,
+    stamp: Stamp | undefined,
+  ): OpResult[] {
+    // An array that grows by `push` would reserve many unused slots, and most writes have only one op.
     const results = new Array<OpResult>(ops.length);
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i] as LocalOp;
-      // `prepared` is empty if a key occurs twice in the write. Each op is then prepared here, after the
-      // earlier ops have been applied.
       const { cell, found, content } = prepared[i] ?? this.#prepare(turn, bucket, op);
-      const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch);
+      const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch, stamp);
       if (entry) entries.push(entry);
       const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
       if ('increment' in op) {
@@ -225,43 +220,38 @@ export class LocalWriter {
     return results;
   }
 
-  /** @throws RumeurError if the op is rejected */
-  #validateOp(turn: Turn, bucket: BucketState, op: LocalOp): Prepared {
-    const prepared = this.#prepare(turn, bucket, op);
-    this.#checkHorizon(turn, op.key, prepared.content?.above);
-    return prepared;
+  /** @throws RumeurError if the bucket or an op is rejected */
+  #validatePart(turn: Turn, { bucket: name, ops }: TextWrite, hasRecord: boolean): ValidatedPart {
+    const { catalog } = this.#core.placement;
+    const bucket = this.#core.buckets.get(name);
+    if (!bucket && !catalog.findOwner(name)) {
+      throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(name)}'`);
+    }
+    if (bucket?.copy !== 'serving') throw createNotServingError(catalog, name);
+    const planned = hasRecord ? [planRecord(ops.length)] : [];
+    if (hasKeyTwice(ops)) {
+      this.#validateInOrder(turn, bucket, ops, planned);
+      return { bucket, ops, prepared: [], planned };
+    }
+    const prepared = ops.map((op) => {
+      const validated = this.#prepare(turn, bucket, op);
+      this.#checkHorizon(turn, op.key, validated.content?.above);
+      if (validated.content) planned.push(plan(op.key, validated.content));
+      return validated;
+    });
+    return { bucket, ops, prepared, planned };
   }
 
   /**
-   * Validates every op of a batch and the batch's total size, and assigns the batch its timestamp.
-   * @param prepared an output array that receives each prepared op. It is left empty if a key occurs twice.
-   * @param planned the additional entries that the batch will contain besides those of `ops`
-   * @returns the batch, or `undefined` if the write produces fewer than two entries
-   * @throws RumeurError
+   * Returns the timestamp that the entries of a commit share, or `undefined` if it has fewer than two.
+   * @throws RumeurError `TOO_LARGE`
    */
-  #validateBatch(
-    turn: Turn,
-    bucket: BucketState,
-    ops: readonly LocalOp[],
-    prepared: (Prepared | undefined)[],
-    planned: Planned[],
-  ): OpenBatch | undefined {
-    if (hasKeyTwice(ops)) {
-      this.#validateInOrder(turn, bucket, ops, planned);
-    } else {
-      for (const [i, op] of ops.entries()) {
-        const validated = this.#validateOp(turn, bucket, op);
-        prepared[i] = validated;
-        if (validated.content) planned.push(plan(op.key, validated.content));
-      }
-    }
+  #assignStamp(turn: Turn, parts: readonly ValidatedPart[]): Stamp | undefined {
+    const [first] = parts;
+    const planned = first && parts.length === 1 ? first.planned : parts.flatMap((part) => part.planned);
     if (planned.length < 2) return undefined;
     checkBatchSize(planned);
-    const first = bucket.ownSeq + 1;
-    return {
-      stamp: this.#core.clock.next(turn.wall, findGreatestAbove(planned)),
-      range: { first, last: first },
-    };
+    return this.#core.clock.next(turn.wall, findGreatestAbove(planned));
   }
 
   /**
@@ -394,7 +384,7 @@ export class LocalWriter {
       // Add the whole range of sequence numbers to the version vector. This includes the unused numbers in
       // reissued batches, which belong to writes that have since been overwritten.
       if (bucket.ownSeq > 0) turn.cover(bucket, this.#core.writerId, [1, bucket.ownSeq]);
-      publish(turn, bucket, fresh);
+      this.#publisher.publish(turn, bucket, fresh);
       if (dots.length > 0) turn.uncover(bucket, former, dots);
     }
   }
@@ -483,6 +473,8 @@ function skipToSeq(bucket: BucketState, seq: number): void {
   bucket.ownSeq = seq - 1;
 }
 
+const toTextWrite = ({ bucket, ops }: LocalWrite): TextWrite => ({ bucket, ops: ops.map(toTextOp) });
+
 const createEntryList = (): Entry[] => [];
 
 /** Upper bounds for the length of an idempotency record: its fixed part, and the result of one op. */
@@ -498,22 +490,6 @@ const planRecord = (opCount: number): Planned =>
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
-
-/**
- * Adds new local writes to the version vector, and emits them for broadcast. The entries must be sorted by
- * sequence number.
- */
-function publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
-  cover(turn, bucket, entries);
-  if (entries.length > 0) turn.emit({ kind: 'wrote', bucket, entries });
-}
-
-function cover(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
-  const [first] = entries;
-  if (!first) return;
-  const seqs = fromAscending(entries.map(({ seq }) => seq));
-  turn.cover(bucket, first.writerId, seqs);
-}
 
 const createFutureStampError = (key: string): RumeurError =>
   new RumeurError(

@@ -5,6 +5,7 @@ import { resumeSeq } from '../core/own-writer-id.ts';
 import type { Turn } from '../core/turn.ts';
 import { RollbackDetector } from './rollback-detector.ts';
 import { LocalWriter } from './local-writer.ts';
+import { WritePublisher } from './write-publisher.ts';
 import { isRuleKey } from '../../model/idempotency-record-keys.ts';
 
 /**
@@ -21,7 +22,8 @@ export class WritePath implements Component {
   readonly on: EventListeners;
 
   constructor(core: ReplicaCore) {
-    const writer = new LocalWriter(core);
+    const publisher = new WritePublisher(core);
+    const writer = new LocalWriter(core, publisher);
     const rollbackDetector = new RollbackDetector(core);
     const check = (_turn: Turn, link: Link): void => rollbackDetector.check(link);
     this.#core = core;
@@ -49,7 +51,10 @@ export class WritePath implements Component {
     };
     this.inputs = {
       writes: (turn, { writes }) => writer.write(turn, writes),
-      flushed: (turn, { mark }) => writer.onFlushed(turn, mark),
+      flushed: (turn, { mark }) => {
+        core.flushedUpTo = mark;
+        publisher.onFlushed(turn, mark);
+      },
       liveHosts: (_turn, { hosts }) => {
         writer.liveHosts = hosts;
       },
@@ -57,7 +62,7 @@ export class WritePath implements Component {
     this.on = {
       bucketOpened: (_turn, { bucket }) => resumeSeq(core, bucket),
       bucketClosed: (_turn, { bucket }) => {
-        writer.onBucketClosed(bucket);
+        publisher.onBucketClosed(bucket);
         rollbackDetector.releaseWrites(bucket);
       },
       internalWrite: (turn, { write }) => writer.write(turn, [write], 'internal'),

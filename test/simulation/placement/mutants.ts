@@ -101,8 +101,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('leaving: a copy that does not serve accepts writes', /admission/, 3, [
     'replica/writes/local-writer',
-    "if (bucket?.copy !== 'serving') return createNotServingError",
-    'if (!bucket) return createNotServingError',
+    "if (bucket?.copy !== 'serving') throw createNotServingError",
+    'if (!bucket) throw createNotServingError',
   ]),
   mutant('all holders: a copy is dropped when one holder has its writes', /early drop/, 133, [
     HANDOVER,
