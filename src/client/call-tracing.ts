@@ -31,7 +31,6 @@ const channel = tracingChannel<TracedCall>('rumeur:call');
 
 /** The key-value methods that are not operations. Each has the parameters of the operation that it names here. */
 const COMPOSED_METHODS: Readonly<Record<string, OperationName>> = {
-  has: 'entry',
   siblings: 'entry',
   getOrSet: 'set',
   take: 'delete',

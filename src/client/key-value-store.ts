@@ -104,7 +104,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
       guard.call('entry', [key], options, ({ found, value }) =>
         found ? decodeRow<T, typeof value>(schema, value) : undefined,
       ),
-    has: (key, options) => guard.call('entry', [key], options, ({ found }) => found),
+    has: (key, options) => guard.call('has', [key], options),
     getMany<T>(keys: Iterable<string>, options?: ReadOptions) {
       const decodeAll = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => {
         const values = rows.map(({ key, value }) => (value ? decode<T>(schema, key, value) : undefined));
@@ -113,6 +113,9 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
       return guard.call('getMany', () => [parseList(keys, 'keys')], options, decodeAll);
     },
     smembers: (key, options) => list('smembers', [key], options, (member) => member),
+    sismember: (key, member, options) => guard.call('sismember', [key, member], options),
+    scard: (key, options) => guard.call('scard', [key], options, getCount),
+    count: (range) => guard.call('count', [], range, getCount),
     keys: (range) => list('keys', [], range, (key) => key),
     entries: <T>(range?: ScanOptions) =>
       // The name of the writer (`by`) is not part of a `KeyValue`.

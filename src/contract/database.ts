@@ -34,6 +34,7 @@ import type {
   PeerChange,
   ReadOptions,
   RemovableField,
+  CountOptions,
   ScanOptions,
   SetOptions,
   SetResult,
@@ -89,7 +90,7 @@ export interface KeyReader {
    * @throws the errors of `get`
    */
   entry<T = Json>(key: string, options?: EntryOptions): Promise<KeyValue<AfterJson<T>> | undefined>;
-  /** Returns whether a key has a value. @throws the errors of `get` */
+  /** Returns whether a key has a value, without reading that value. @throws the errors of `get` */
   has(key: string, options?: ReadOptions): Promise<boolean>;
   /**
    * Reads up to 1,000 keys atomically. Returns their values in the same order, with `undefined` for a missing
@@ -99,6 +100,20 @@ export interface KeyReader {
   getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(AfterJson<T> | undefined)[]>;
   /** Lists the members of a set in UTF-8 byte order, page by page. @throws the errors of `get` */
   smembers(key: string, options?: ReadOptions): AsyncStream<string>;
+  /**
+   * Returns whether a set has a member. The time does not depend on the size of the set.
+   * @throws the errors of `get`; `UNSUPPORTED_BY_POLICY` unless the policy is `set` or `leader`; `VALUE_INVALID`
+   *   in a leader bucket, if the value is not an array of strings
+   */
+  sismember(key: string, member: string, options?: ReadOptions): Promise<boolean>;
+  /** Returns the number of members of a set, or 0 for a missing key. @throws the errors of `sismember` */
+  scard(key: string, options?: ReadOptions): Promise<number>;
+  /**
+   * Returns the number of keys that `keys` would list. The time grows with that number, and has no limit.
+   * @example await db.count({ prefix: 'order:2027-01-09:', tag: 'customer:7' })
+   * @throws the errors of `get`; `UNSUPPORTED_BY_POLICY` for a tag in a bucket without tags
+   */
+  count(range?: CountOptions): Promise<number>;
   /** Lists keys in UTF-8 byte order, page by page. */
   keys(range?: ScanOptions): AsyncStream<string>;
   /** Lists keys with their values (see `get`) in UTF-8 byte order, page by page. */
@@ -320,6 +335,12 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
   getMany(keys: Iterable<string>, options?: WithoutBucket<ReadOptions>): Promise<(T | undefined)[]>;
   /** See {@link KeyReader.smembers}. */
   smembers(key: string, options?: WithoutBucket<ReadOptions>): AsyncStream<string>;
+  /** See {@link KeyReader.sismember}. */
+  sismember(key: string, member: string, options?: WithoutBucket<ReadOptions>): Promise<boolean>;
+  /** See {@link KeyReader.scard}. */
+  scard(key: string, options?: WithoutBucket<ReadOptions>): Promise<number>;
+  /** See {@link KeyReader.count}. */
+  count(range?: WithoutBucket<CountOptions>): Promise<number>;
   /** See {@link KeyReader.keys}. */
   keys(range?: WithoutBucket<ScanOptions>): AsyncStream<string>;
   /** See {@link KeyReader.entries}. */

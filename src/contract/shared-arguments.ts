@@ -96,6 +96,17 @@ export const CHANGES: Argument<PutOp[]> = {
   format: (ops) => ops.map((op) => (op.value === null ? { ...op, value: undefined, deleted: true } : op)),
 };
 
+export const SET_MEMBER: Argument<string> = {
+  name: 'member',
+  description: 'one member of the set',
+  example: 'travel',
+  schema: () => z.string().max(MAX_KEY_BYTES),
+  parse: (member) => {
+    checkSetMember(member);
+    return member;
+  },
+};
+
 export const SET_MEMBERS: Argument<string[]> = {
   name: 'member or [members]',
   description: `one member, or a list of at most ${MAX_LIST}`,

@@ -23,6 +23,7 @@ import { CLUSTER_OPERATIONS } from './cluster/operations.ts';
 import { CONSENSUS_OPERATIONS } from './consensus/operations.ts';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.ts';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.ts';
+import { FIND_OPERATIONS } from './kv/find-operations.ts';
 import { KV_OPERATIONS } from './kv/operations.ts';
 import { SIZE_OPERATIONS } from './kv/size-operations.ts';
 import type { Meter } from './meter.ts';
@@ -55,6 +56,7 @@ export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './de
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [
   ...KV_OPERATIONS,
+  ...FIND_OPERATIONS,
   ...SIZE_OPERATIONS,
   ...PLACEMENT_OPERATIONS,
   ...EPHEMERAL_OPERATIONS,

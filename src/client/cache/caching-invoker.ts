@@ -160,7 +160,8 @@ export class CachingInvoker implements Invoker {
     if (subject === 'range' && !isWrite) {
       const scanned: MaybePromise<Reply> = this.#base.call(name, args, options, context);
       return andThen(scanned, (page) => {
-        this.#invalidateRows(getBucketOption(options), page.value as unknown[]);
+        // A count returns no keys.
+        if (Array.isArray(page.value)) this.#invalidateRows(getBucketOption(options), page.value);
         return page;
       });
     }
@@ -232,7 +233,7 @@ const stripBucketId = (bucket: string): string =>
 
 /** The peer must validate every option except `bucket`. */
 function isPlainRead(name: OperationName, options: unknown): boolean {
-  if (name !== 'get' && name !== 'entry') return false;
+  if (name !== 'get' && name !== 'entry' && name !== 'has') return false;
   if (options === undefined) return true;
   if (!isRecord(options)) return false;
   return Object.entries(options).every(([option, value]) => option === 'bucket' && typeof value === 'string');
@@ -240,6 +241,7 @@ function isPlainRead(name: OperationName, options: unknown): boolean {
 
 /** The facade copies the row and decodes its value for each caller, so only the tags need a copy here. */
 function toReply(name: OperationName, row: CachedRow): Reply {
+  if (name === 'has') return { value: Boolean(row) };
   if (!row) return NOT_FOUND;
   if (name === 'get') return { found: true, value: row.value };
   return { found: true, value: row.tags ? { ...row, tags: [...row.tags] } : row };

@@ -60,7 +60,7 @@ export class TransactionRun {
       const text = await this.#read(this.#locate(key, options));
       return text && decodeValue(text);
     };
-    const transaction: Record<keyof Transaction | 'keys' | 'entries', unknown> = {
+    const transaction: Record<keyof Transaction | 'keys' | 'entries' | 'count', unknown> = {
       get,
       has: async (key: unknown, options: unknown) => (await get(key, options)) !== undefined,
       getMany: async (keys: unknown, options: unknown) =>
@@ -73,6 +73,7 @@ export class TransactionRun {
         this.#write({ ...this.#locate(key, options), deleted: true }),
       keys: refuseRangeRead,
       entries: refuseRangeRead,
+      count: refuseRangeRead,
     };
     return transaction as Transaction;
   }

@@ -81,7 +81,8 @@ type ConditionOptions = Shared<'bucket' | 'idempotencyKey' | 'consistency'>;
 type CommitOptions = ConditionOptions & Shared<'acks' | 'timeoutMs'>;
 type VisibilityOptions = Shared<'acks'>;
 type RangeOptions = Shared<'bucket' | 'prefix' | 'from' | 'to'>;
-type PageOptions = RangeOptions & Shared<'after' | 'reverse' | 'limit' | 'consistency'>;
+type CountOptions = RangeOptions & Shared<'tag' | 'consistency'>;
+type PageOptions = CountOptions & Shared<'after' | 'reverse' | 'limit'>;
 type HolderOptions = Shared<'bucket'> & { id?: string };
 type SetMemberArgs = [key: string, members: string | readonly string[]];
 type CounterCall = Call<
@@ -98,6 +99,7 @@ interface OperationMap<E extends Encoding = 'json'> {
     KeyValue<EncodedValue<E>>,
     { key: string; values: (SetResult & ListedValue<E>)[] }
   >;
+  has: Call<[key: string], Shared<'bucket' | 'consistency'>, boolean>;
   size: Call<[key: string], Shared<'bucket' | 'after'>, Schemas.KeySize>;
   getMany: Call<
     [keys: readonly string[]],
@@ -136,6 +138,8 @@ interface OperationMap<E extends Encoding = 'json'> {
   sadd: Call<SetMemberArgs, ConditionOptions & VisibilityOptions, { added: number }>;
   srem: Call<SetMemberArgs, ConditionOptions & VisibilityOptions, { removed: number }>;
   smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
+  sismember: Call<[key: string, member: string], Shared<'bucket' | 'consistency'>, boolean>;
+  scard: Call<[key: string], Shared<'bucket' | 'consistency'>, { count: number }>;
   txn: Call<
     [items: readonly TransactionItem[]],
     Shared<'bucket' | 'raw' | 'idempotencyKey' | 'timeoutMs'>,
@@ -146,6 +150,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   // Ranges
   keys: Call<[], PageOptions, string[]>;
   entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
+  count: Call<[], CountOptions, { count: number }>;
   sizes: Call<[], Shared<'bucket' | 'prefix' | 'after' | 'limit'>, Schemas.KeySize[]>;
   clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'> & VisibilityOptions, { count: number }>;
   invalidate: Call<

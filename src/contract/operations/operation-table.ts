@@ -113,6 +113,9 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   get: read('key', JWT, 'consistency', 1),
   entry: read('key', JWT, 'consistency', 1),
   smembers: { ...read('key', JWT, 'consistency', 1), isScan: true },
+  has: read('key', JWT, 'consistency', 1),
+  sismember: read('key', JWT, 'consistency', 2),
+  scard: read('key', JWT, 'consistency', 1),
   size: read('key', NO_JWT, NONE, 1),
   getMany: read('keyList', JWT, 'consistency', 1),
   set: write('key', JWT, 'acks', 2, 'put'),
@@ -131,6 +134,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
 
   keys: { ...read('range', JWT, 'consistency', 0), isScan: true },
   entries: { ...read('range', JWT, 'consistency', 0), isScan: true },
+  count: { ...read('range', JWT, 'consistency', 0), isLong: true },
   sizes: read('range', NO_JWT, NONE, 0),
   clear: { ...write('prefix', NO_JWT, 'visible', 0), isLong: true },
   invalidate: { ...write('range', NO_JWT, 'visible', 0), changes: 'range', isLong: true },

@@ -235,8 +235,14 @@ export interface BulkDeleteOptions {
   readonly dryRun?: boolean | undefined;
 }
 
+/** The options of `count`. A key must match each one that is set. */
+export interface CountOptions extends KeyRange, ReadOptions {
+  /** Only keys whose value was written with this tag. The bucket's policy must support tags. */
+  readonly tag?: string | undefined;
+}
+
 /** The options of `keys` and `entries`. */
-export interface ScanOptions extends KeyRange, ReadOptions {
+export interface ScanOptions extends CountOptions {
   /** Only keys after this key in scan order: greater keys, or smaller keys with `reverse`. */
   readonly after?: string | undefined;
   /** Lists keys in descending order. Default false. */

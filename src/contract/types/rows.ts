@@ -46,7 +46,12 @@ export interface SetMemberRange {
   readonly limit: number;
 }
 
-export interface ScanRange extends IndexRange {
+export interface CountRange extends IndexRange {
+  /** Only keys whose value has this tag. */
+  readonly tag?: string | undefined;
+}
+
+export interface ScanRange extends CountRange {
   /** Skips the values, so each row's `value` is empty. */
   readonly keysOnly?: boolean;
   /** Also lists expired and released keys that are not garbage-collected yet. Requires `keysOnly`. */
@@ -87,6 +92,11 @@ export interface Reads {
    * Lists the keys of a bucket in UTF-8 byte order. @throws `TOO_LARGE`, `OVERLOADED`, for sets only
    */
   scan(bucket: string, range: ScanRange): MaybePromise<Page<Row>>;
+  /** Counts the keys that `scan` lists. */
+  count(bucket: string, range: CountRange): MaybePromise<number>;
+  has(bucket: string, key: string): MaybePromise<boolean>;
+  hasMember(bucket: string, key: string, member: string): MaybePromise<boolean>;
+  countMembers(bucket: string, key: string): MaybePromise<number>;
 }
 
 /** A point-in-time view of this peer's data. */

@@ -153,6 +153,7 @@ type CacheName =
   | 'login_links'
   | 'logins'
   | 'message_senders'
+  | 'parsed_set_bytes'
   | 'pooled_writer_ids'
   | 'starting_watches'
   | 'suspicions'

@@ -85,7 +85,7 @@ function buildCall({ operation, argument }: RouteMatch, request: RequestParts, o
   if (Buffer.isBuffer(request.body)) checkBody(request.headers, request.body);
   if (body === undefined) {
     if (readBodyText(request) !== '') throw invalidArgument('this operation does not accept a body', NO_BODY);
-    return { subject, args: pathArgs, options };
+    return { subject, args: [...pathArgs, ...readQueryArguments(operation, request.query)], options };
   }
   if (body.httpBody === 'value') {
     return { subject, args: [...pathArgs, readBodyValue(request)], options: { raw: true, ...options } };
@@ -100,6 +100,17 @@ function buildCall({ operation, argument }: RouteMatch, request: RequestParts, o
     return { subject, args: [parseChanges(readBodyText(request))], options: { raw: true, ...options } };
   }
   return { subject, args: [...pathArgs, readBodyField(request, body)], options };
+}
+
+function readQueryArguments(operation: OperationSpec, query: RequestParts['query']): string[] {
+  const name = getQueryArgument(operation)?.name;
+  if (name === undefined) return [];
+  const text = query[name];
+  if (text === undefined) {
+    throw invalidArgument(`the parameter ${name} is missing`, `add ?${name}=<${name}> to the URL`);
+  }
+  if (typeof text !== 'string') throw createRepeatedError(name);
+  return [text];
 }
 
 /**
@@ -137,8 +148,14 @@ export function getPathArgumentName({ http }: OperationSpec): string | undefined
  * Returns the operation's argument that is sent in the request body, if any. If the URL path contains the
  * first argument, the body contains the second. Otherwise the body contains the first.
  */
-export const getBodyArgument = (operation: OperationSpec): Argument | undefined =>
-  hasPathArgument(operation) ? operation.args[1] : operation.args[0];
+export function getBodyArgument(operation: OperationSpec): Argument | undefined {
+  if (getQueryArgument(operation)) return undefined;
+  return hasPathArgument(operation) ? operation.args[1] : operation.args[0];
+}
+
+/** A GET request has no body, so a query parameter contains its second argument. */
+export const getQueryArgument = ({ http, args }: OperationSpec): Argument | undefined =>
+  http?.method === 'GET' ? args[1] : undefined;
 
 /**
  * Returns the name of the JSON field in which a client may send the argument. Returns `undefined` if the
@@ -165,6 +182,8 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
     const text = query[name] ?? '';
     // `parsePathArgument` reads this parameter.
     if (name === 'key' && hasPathArgument(operation)) continue;
+    // `buildCall` reads this one.
+    if (name === getQueryArgument(operation)?.name) continue;
     if (name === 'ttl' && 'ttlMs' in operation.options) {
       options['ttlMs'] = parseTtl(text);
       continue;

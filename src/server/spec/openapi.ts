@@ -7,7 +7,13 @@ import { usesSession, type OperationSpec, type StreamRoute } from '../../contrac
 import { OPTIONS } from '../../contract/shared-options.ts';
 import { type JsonSchema, toJsonSchema } from '../../contract/parameter-builders.ts';
 import { type Operation, OPERATIONS } from '../../services/dispatcher.ts';
-import { getBodyArgument, getBodyFieldName, getQueryOptions, getPathArgumentName } from '../http/request.ts';
+import {
+  getBodyArgument,
+  getBodyFieldName,
+  getQueryArgument,
+  getQueryOptions,
+  getPathArgumentName,
+} from '../http/request.ts';
 import { NDJSON } from '../http/streaming.ts';
 import type { HttpError } from '../http/errors.ts';
 
@@ -171,7 +177,14 @@ function describeAddress(
   const keyDescription = 'a key that a path cannot carry, such as `..`; the path must then end with `/key/`';
   const parameters: OpenApiParameter[] = [{ name, in: 'path', required: true, description, schema, example }];
   if (name === 'key') parameters.push({ name, in: 'query', description: keyDescription, schema });
-  return [...parameters, ...query];
+  return [...parameters, ...describeQueryArgument(operation), ...query];
+}
+
+function describeQueryArgument(operation: OperationSpec): OpenApiParameter[] {
+  const argument = getQueryArgument(operation);
+  if (!argument) return [];
+  const { name, description, example } = argument;
+  return [{ name, in: 'query', required: true, description, schema: toJsonSchema(argument), example }];
 }
 
 /** Describes the request body, if the operation has one. */

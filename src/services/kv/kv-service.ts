@@ -3,6 +3,7 @@ import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.t
 import type { InvalidateFilter } from '../../contract/wildcard-pattern.ts';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.ts';
 import type {
+  CountRange,
   SnapshotHandle,
   SetMemberRange,
   Page,
@@ -83,18 +84,16 @@ export class KvService implements Reads, EngineListener {
     this.#ephemeral = ephemeral;
     this.#consensus = consensus;
     this.#dependencies = dependencies;
-    const source = {
+    this.#snapshots = new Snapshots({
       now: ephemeral.clock,
       view: () => reads.reader.completeView(),
-      whenOrdered: (bucket: BucketName) => reads.whenOrdered(bucket),
-    };
-    this.#snapshots = new Snapshots({
-      ...source,
+      findTagged: reads.findTagged,
+      whenSearchable: (bucket, tag) => reads.whenSearchable(bucket, tag),
       bucket: (name) => engine.bucket(name),
       checkRenewal: createRenewalCheck(engine),
     });
     this.#invalidations = new Invalidations({
-      ...source,
+      now: ephemeral.clock,
       view: (bucket) => reads.reader.completeView(bucket),
       tables,
       onLog: dependencies.onLog,
@@ -165,10 +164,36 @@ export class KvService implements Reads, EngineListener {
     );
   }
 
+  has(name: string, key: string, budget?: ReadBudget): MaybePromise<boolean> {
+    const bucket = this.#engine.bucket(name);
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.has(bucket, key));
+  }
+
+  hasMember(name: string, key: string, member: string, budget?: ReadBudget): MaybePromise<boolean> {
+    const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
+    const read = this.#charge(budget, () => this.#reads.reader.hasMember(bucket, key, member));
+    const sets = this.#getBucketEngine(bucket);
+    return sets instanceof SetEngine ? sets.whenApplied(read) : this.whenReadable(bucket, read);
+  }
+
+  countMembers(name: string, key: string, budget?: ReadBudget): MaybePromise<number> {
+    const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.countMembers(bucket, key));
+  }
+
+  count(name: string, range: CountRange, budget?: ReadBudget): MaybePromise<number> {
+    const read = (current: BucketState): MaybePromise<number> => {
+      const building = this.#reads.whenSearchable(current.name, range.tag);
+      if (building) return building.then(() => this.count(name, range, budget));
+      return this.#reads.reader.count(current, range);
+    };
+    return this.#readWhole(this.#engine.bucket(name), this.#charge(budget, read));
+  }
+
   scan(name: string, range: ScanRange, budget?: ReadBudget): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
     const read = (current: BucketState): MaybePromise<Page<Row>> => {
-      const building = range.conflicts ? undefined : this.#reads.whenOrdered(bucket.name);
+      const building = range.conflicts ? undefined : this.#reads.whenSearchable(bucket.name, range.tag);
       // Start over after the build, because a leader bucket may no longer be readable by then.
       if (building) return building.then(() => this.scan(name, range, budget));
       return this.#reads.reader.scan(current, range);
@@ -440,6 +465,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   onCollect(list: ChangeList): void {
+    this.#reads.recordCollected(list);
     this.#invalidations.recordChanges(list);
   }
 
@@ -452,6 +478,7 @@ export class KvService implements Reads, EngineListener {
     const isWiped = after === undefined;
     if (!isWiped) return;
     this.#bucketEngines.delete(bucket);
+    this.#reads.forget(bucket);
     this.#invalidations.forget(bucket);
     this.#snapshots.forget(bucket, createNotServingError(this.#engine.placement.catalog, bucket));
   }

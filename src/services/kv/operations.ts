@@ -8,7 +8,6 @@ import {
   KEY,
   SET_MEMBERS,
   PAIRS,
-  parseRange,
   parseWriteOptions,
   STORED_VALUE,
   withIdempotencyKey,
@@ -39,6 +38,7 @@ import { BULK_DELETE_OPERATIONS } from './writes/bulk-delete-operations.ts';
 import { parseBounds, requireBoundSupport } from './writes/bounds.ts';
 import { PATCH_OPERATION } from './writes/patch-operation.ts';
 import { COMMIT_OPTIONS, toWritten, writeOne } from './writes/write-one.ts';
+import { parseSelection, SELECTION_OPTIONS } from './reads/parse-selection.ts';
 import { checkAttachments } from './reads/check-attachments.ts';
 import type { ReadBudget } from './reads/read-budget.ts';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.ts';
@@ -55,7 +55,7 @@ const KEYS: Argument<string[]> = {
   parse: (input, context, options) => parseList(input, 'keys').map((key) => KEY.parse(key, context, options)),
 };
 
-const PAGE = ['prefix', 'from', 'to', 'after', 'reverse', 'limit'] as const;
+const PAGE_OPTIONS = { ...SELECTION_OPTIONS, ...pickOptions('after', 'reverse', 'limit') };
 
 const NOT_FOUND = { value: null, found: false } as const;
 
@@ -275,12 +275,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'keys',
     summary: 'lists keys in byte order',
-    options: pickOptions('bucket', ...PAGE, 'consistency'),
+    options: { ...PAGE_OPTIONS, ...pickOptions('consistency') },
     output: ({ page }) => page(z.string()),
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/keys', list: 'keys' },
-    uses: ['consensus', 'kv', 'storedBytes'],
+    uses: ['consensus', 'engine', 'kv', 'storedBytes'],
     handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
     streamsPages: true,
     route: routeScan,
@@ -288,12 +288,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'entries',
     summary: 'lists keys with their values',
-    options: pickOptions('bucket', ...PAGE, 'conflicts', 'maxValueBytes', 'raw', 'consistency'),
+    options: { ...PAGE_OPTIONS, ...pickOptions('conflicts', 'maxValueBytes', 'raw', 'consistency') },
     output: ({ page, listedRow }) => page(listedRow),
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/entries', list: 'entries' },
-    uses: ['consensus', 'diagnostics', 'kv', 'storedBytes'],
+    uses: ['consensus', 'diagnostics', 'engine', 'kv', 'storedBytes'],
     handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
     streamsPages: true,
     route: routeScan,
@@ -382,7 +382,7 @@ export const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Op
 
 type ReadingCaller = Caller<'kv' | 'storedBytes'>;
 
-function findBudget(caller: ReadingCaller): ReadBudget | undefined {
+export function findBudget(caller: ReadingCaller): ReadBudget | undefined {
   const subject = findSubjectId(caller);
   return subject ? caller.services.storedBytes.createReadBudget(subject) : undefined;
 }
@@ -471,13 +471,20 @@ function createEntryFormat(
 }
 
 function readPage<T>(
-  caller: Caller<'consensus' | 'kv' | 'storedBytes'>,
+  caller: Caller<'consensus' | 'engine' | 'kv' | 'storedBytes'>,
   options: Options,
   { keysOnly, format }: RowFormat<T>,
 ): MaybePromise<Reply<T[]>> {
   const { services, maxPageBytes = MAX_PAGE_BYTES } = caller;
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
-  const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
+  const range = {
+    ...parseSelection(caller, options),
+    limit,
+    maxBytes: maxPageBytes,
+    keysOnly,
+    conflicts,
+    maxValueBytes,
+  };
   const scan = () => services.kv.scan(getBucket(options), range, findBudget(caller));
   const page = readManyWithConsistency(services, options, scan, { range });
   return andThen(page, (found) => toPageReply(found, format));

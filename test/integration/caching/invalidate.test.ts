@@ -94,7 +94,7 @@ test('concurrent invalidations of a common tag yield to the event loop after eac
       Array.from({ length: 1000 }, (_, i) => ({ key: `many:${page}:${i}`, value: 1, tags: ['common'] })),
     );
   }
-  const invalidateNothing = (): Promise<number> => one.invalidate({ tag: 'common', prefix: 'none:' });
+  const invalidateNothing = (): Promise<number> => one.invalidate({ tag: 'common', pattern: '*:none' });
   await invalidateNothing();
 
   let turns = 0;

@@ -33,9 +33,12 @@ export class SetEngine implements BucketEngine {
 
   /** A read waits for the running deletes, the earlier writes and the key order, because it is a range read. */
   whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    const { engine, reads } = this.#dependencies;
-    const readWhenOrdered = (): MaybePromise<T> => andThen(reads.whenOrdered(this.#bucket.name), read);
-    return this.#afterDeletes(() => andThen(engine.whenApplied(), readWhenOrdered));
+    return this.whenApplied(() => andThen(this.#dependencies.reads.whenOrdered(this.#bucket.name), read));
+  }
+
+  /** Like `whenReadable`, for a read of one member, which needs no key order. */
+  whenApplied<T>(read: () => MaybePromise<T>): MaybePromise<T> {
+    return this.#afterDeletes(() => andThen(this.#dependencies.engine.whenApplied(), read));
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {

@@ -7,18 +7,20 @@ import type { Page } from '../../../contract/types/rows.ts';
 export const MAX_SKIPPED_CELLS = 4000;
 
 /**
- * Builds one page of a scan. The page ends at the row limit, at the byte limit, or after `MAX_SKIPPED_CELLS`
+ * Builds one page of a scan. The page ends at the row limit, at the byte limit, or after `maxSkipped`
  * skipped keys.
  */
 export class PageBuilder<T> {
   readonly #limit: number;
   readonly #maxBytes: number;
+  readonly #maxSkipped: number;
   readonly #rows: T[] = [];
   #bytes = 0;
   #skipped = 0;
   #after: string | undefined;
 
-  constructor(limit: number, maxBytes: number) {
+  constructor(limit: number, maxBytes: number, maxSkipped = MAX_SKIPPED_CELLS) {
+    this.#maxSkipped = maxSkipped;
     this.#limit = limit;
     this.#maxBytes = maxBytes;
   }
@@ -38,7 +40,7 @@ export class PageBuilder<T> {
 
   /** Skips a key that has no visible value. Returns `false` if the page has already skipped too many keys. */
   skip(at: string): boolean {
-    if (this.#skipped >= MAX_SKIPPED_CELLS) return false;
+    if (this.#skipped >= this.#maxSkipped) return false;
     this.#skipped++;
     this.#after = at;
     return true;

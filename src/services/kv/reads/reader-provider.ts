@@ -1,37 +1,53 @@
+import type { Config } from '../../../config/config.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
 import type { TableRegistry } from '../../../model/base/table-registry.ts';
 import type { ReadClock } from '../../../model/ttl.ts';
-import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
+import type { ChangeList, LogEvent } from '../../../replica/core/inputs-and-effects.ts';
 import type { Engine, ReadableState } from '../../../runtime/engine.ts';
 import { runCooperatively } from '../../../storage/run-cooperatively.ts';
+import { processHeap } from '../../../runtime/js-heap.ts';
+import { TagIndexes } from '../tags/tag-indexes.ts';
+import { MAX_PARSED_SET_BYTES } from './parsed-sets.ts';
+import type { FindTagged } from './candidates.ts';
 import { Reader } from './reader.ts';
 import { findCopyError } from './find-copy-error.ts';
 import { createRenewalCheck } from './partial-batches.ts';
 import { ValueCache } from './value-cache.ts';
+
+interface ReaderEnvironment {
+  readonly engine: Engine;
+  readonly config: Pick<Config, 'limits'>;
+  readonly onLog: (event: LogEvent) => void;
+}
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
 export class ReaderProvider {
   readonly #engine: Engine;
   readonly #now: ReadClock;
   readonly #onOpen: () => void;
+  readonly #onLog: (event: LogEvent) => void;
   /** The running builds of key orders. All reads of a bucket wait for the same build. */
   readonly #builds = new Map<BucketName, Promise<void>>();
   readonly #maxCacheBytes: number;
   #cache = new ValueCache(0);
   #state: ReadableState | undefined;
   #reader: Reader | undefined;
+  #tagIndexes: TagIndexes | undefined;
 
   /** @param onOpen called on the first read after the store is opened or reopened */
-  constructor(engine: Engine, now: ReadClock, maxCacheBytes: number, onOpen: () => void) {
+  constructor({ engine, config, onLog }: ReaderEnvironment, now: ReadClock, onOpen: () => void) {
     this.#engine = engine;
     this.#now = now;
-    this.#maxCacheBytes = maxCacheBytes;
+    this.#maxCacheBytes = config.limits.valueCacheBytes;
     this.#onOpen = onOpen;
+    this.#onLog = onLog;
   }
 
   registerTables(tables: TableRegistry): void {
     tables.register('value_cache_bytes', this.#maxCacheBytes, () => this.#cache.bytes);
+    tables.register('parsed_set_bytes', MAX_PARSED_SET_BYTES, () => this.#reader?.parsedSets.bytes ?? 0);
+    tables.register('tag_index_bytes', processHeap.maxBytes, () => this.#tagIndexes?.bytes ?? 0);
   }
 
   get counters(): Record<'valueCacheHits' | 'valueCacheMisses', number> {
@@ -54,7 +70,34 @@ export class ReaderProvider {
     if (!this.#reader) return;
     this.#reader.recordChanges(list);
     // The reader of a reopened store is created by the next read.
-    if (this.#state === this.#engine.state) this.#reader.cacheChanges(this.#engine.bucket(list.bucket), list);
+    if (this.#state !== this.#engine.state) return;
+    this.#tagIndexes?.recordChanges(list);
+    this.#reader.cacheChanges(this.#engine.bucket(list.bucket), list);
+  }
+
+  /** Must be called for the changes that readers cannot notice, such as the removal of an expired value. */
+  recordCollected(list: ChangeList): void {
+    if (this.#state === this.#engine.state) this.#tagIndexes?.recordChanges(list);
+  }
+
+  /** Frees the tag index of a dropped copy. */
+  forget(bucket: BucketName): void {
+    this.#tagIndexes?.forget(bucket);
+  }
+
+  readonly findTagged: FindTagged = (bucket, tag, range) => this.#tagIndexes?.findCells(bucket, tag, range);
+
+  /**
+   * Builds what a range read needs: the tag index if the read has a tag, and otherwise the key order. Returns
+   * `undefined` if there is nothing to wait for. Call it again after the wait.
+   */
+  whenSearchable(bucket: BucketName, tag: string | undefined): Promise<void> | undefined {
+    if (tag === undefined) return this.whenOrdered(bucket);
+    const { state } = this.#engine;
+    if (state !== this.#state) this.#open(state);
+    const indexes = this.#tagIndexes as TagIndexes;
+    if (indexes.isBuilt(bucket)) return undefined;
+    return indexes.whenBuilt(bucket) ?? this.whenOrdered(bucket);
   }
 
   /**
@@ -93,16 +136,23 @@ export class ReaderProvider {
       state.isComplete ? undefined : createRecoveringError();
     // A reopened store gives its writes other positions.
     this.#cache = new ValueCache(this.#maxCacheBytes);
-    this.#reader = new Reader(
+    const reader = new Reader(
       state.view,
       this.#now,
       findReadError,
       findIncompleteError,
       createRenewalCheck(this.#engine),
       this.#cache,
+      this.findTagged,
     );
+    this.#reader = reader;
+    this.#tagIndexes = new TagIndexes({
+      view: (bucket) => reader.completeView(bucket),
+      readMemory: () => this.#engine.inspector.resources().memory,
+      onLog: this.#onLog,
+    });
     this.#onOpen();
-    return this.#reader;
+    return reader;
   }
 }
 

@@ -5,12 +5,12 @@ import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.ts';
 import type { StoredValue } from '../../../model/base/stored-value.ts';
 import { FrameEntry } from '../../../protocol/frame/frame.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
-import { type Cell, getCellKey } from '../../../model/cell.ts';
+import { type Cell, getCellKey, hasPermanent } from '../../../model/cell.ts';
 import { type Entry, isSameWrite } from '../../../model/entry.ts';
 import type { IndexRange } from '../../../model/base/key-range.ts';
 import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.ts';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.ts';
-import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.ts';
+import { type ReadClock, filterVisible, freezeClock, getExpiry } from '../../../model/ttl.ts';
 import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.ts';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.ts';
 import { parseSetMembers } from '../../../model/policies/leader.ts';
@@ -22,21 +22,34 @@ import {
   addMetadata,
   setWrittenAt,
   formatWriteId,
+  isListed,
   measureCell,
   measureEntries,
   measureOversizedValue,
   measureRow,
   measureValue,
+  readVisibleMetadata,
   readVisibleValue,
   toRow,
   type VisibleValue,
 } from './rows.ts';
+import { type Candidates, excludeReserved, type FindTagged, MAX_TAG_TESTS_PER_TURN } from './candidates.ts';
 import { PageBuilder } from './page-builder.ts';
 import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.ts';
-import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.ts';
+import type {
+  CountRange,
+  SetMemberRange,
+  Page,
+  Row,
+  ScanRange,
+  Siblings,
+} from '../../../contract/types/rows.ts';
 import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
 import { type MaybePromise, andThen } from '../../../plumbing/async/maybe-promise.ts';
-import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
+import { ParsedSets } from './parsed-sets.ts';
+import { countCells, type CountSlice, type CountTask, RunningCounts } from './running-counts.ts';
+import { hasTag } from '../tags/tag-index.ts';
+import { findMemberPrefix, SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
 import { SnapshotView } from '../snapshots/snapshot-view.ts';
 import type { Policy } from '../../../model/policies/policy.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
@@ -54,6 +67,7 @@ type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
 /** Reads the store, and interprets each key's entries according to the bucket's policy. */
 export class Reader {
+  readonly parsedSets = new ParsedSets();
   readonly #view: StoreView;
   readonly #sets = new SetReader((bucket, range) => this.#readRange(bucket.name, range));
   readonly #slicedReads = new SlicedReadRunner();
@@ -67,6 +81,8 @@ export class Reader {
   readonly #findIncompleteError: FindError;
   readonly #checkRenewal: RenewalCheck;
   readonly #cache: ValueCache;
+  readonly #findTagged: FindTagged;
+  readonly #counts = new RunningCounts();
   /** Set only during the synchronous part of `withBudget`. */
   #budget: ReadBudget | undefined;
 
@@ -84,6 +100,7 @@ export class Reader {
     findIncompleteError: FindError = () => undefined,
     checkRenewal: RenewalCheck = () => undefined,
     cache = new ValueCache(0),
+    findTagged: FindTagged = () => undefined,
   ) {
     this.#view = view;
     this.#now = now;
@@ -91,6 +108,7 @@ export class Reader {
     this.#findIncompleteError = findIncompleteError;
     this.#checkRenewal = checkRenewal;
     this.#cache = cache;
+    this.#findTagged = findTagged;
   }
 
   /**
@@ -175,6 +193,17 @@ export class Reader {
     if (getOwner(visible.entry)) return visible;
     this.#cache.set(position, visible.value, visible.expiresAt);
     return visible;
+  }
+
+  /** Reads no value. */
+  has(bucket: BucketState, key: string): MaybePromise<boolean> {
+    if (bucket.policy.storesSetMembers) {
+      this.#checkComplete();
+      return this.#runSetRead(bucket, (sets) => sets.has(bucket, key));
+    }
+    const isFound = isListed(bucket.policy, this.cell(bucket, key), this.#now);
+    if (!isFound) this.#checkComplete();
+    return isFound;
   }
 
   /** @throws `TOO_LARGE` as soon as the values exceed `MAX_PAGE_BYTES` */
@@ -264,6 +293,7 @@ export class Reader {
 
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
+    this.#counts.recordChanges(list);
     for (const [view, bucket] of this.#frozen) {
       if (bucket === list.bucket) {
         for (const change of list.changes) view.recordChange(change);
@@ -329,16 +359,81 @@ export class Reader {
     const page = new PageBuilder<string>(limit, Infinity);
     // In a leader bucket, a set is stored as an ordinary array. A client may have written that array
     // directly, so sort it and remove duplicates.
-    const stored = this.#readVisible(bucket, key);
-    // `#readVisible` has charged the size once.
-    this.#budget?.spend((SET_VALUE_COST - 1) * (stored?.value.length ?? 0));
-    const sorted = parseSetMembers(key, stored?.value).sort(compareUtf8);
+    const sorted = this.#parseSet(bucket, key).sort(compareUtf8);
     for (const element of new Set(sorted)) {
       if (after !== undefined && compareUtf8(element, after) <= 0) continue;
       const hasRoom = page.add(element, element, 0);
       if (!hasRoom) return page.partialPage;
     }
     return page.lastPage;
+  }
+
+  #parseSet(bucket: BucketState, key: string): string[] {
+    const stored = this.#readVisible(bucket, key);
+    // `#readVisible` has charged the size once.
+    this.#budget?.spend((SET_VALUE_COST - 1) * (stored?.value.length ?? 0));
+    return parseSetMembers(key, stored?.value);
+  }
+
+  /** Returns the members of a set that is stored as one value. Each version is parsed once. */
+  #readParsedSet(bucket: BucketState, key: string): ReadonlySet<string> {
+    const position = this.has(bucket, key) ? this.#findCachePosition(bucket, key) : undefined;
+    if (position === undefined) return new Set(this.#parseSet(bucket, key));
+    const id = `${bucket.name} ${key}`;
+    const cached = this.parsedSets.get(id, position);
+    if (cached) return cached;
+    const members = new Set(this.#parseSet(bucket, key));
+    this.parsedSets.set(id, position, members);
+    return members;
+  }
+
+  /** The bucket must have the policy `set` or `leader`. */
+  hasMember(bucket: BucketState, key: string, member: string): boolean {
+    if (!bucket.policy.storesSetMembers) return this.#readParsedSet(bucket, key).has(member);
+    const prefix = findMemberPrefix(key);
+    const isMember = prefix !== undefined && hasPermanent(this.cell(bucket, prefix + member));
+    if (!isMember) this.#checkComplete();
+    return isMember;
+  }
+
+  /** The bucket must have the policy `set` or `leader`. */
+  countMembers(bucket: BucketState, key: string): MaybePromise<number> {
+    if (!bucket.policy.storesSetMembers) return this.#readParsedSet(bucket, key).size;
+    const prefix = findMemberPrefix(key);
+    if (prefix === undefined) return 0;
+    const countSlice = (rest: IndexRange) => countCells(this.#readRange(bucket.name, rest), hasPermanent);
+    return this.#runCount({ bucket: bucket.name, range: { prefix }, countSlice, isCounted: hasPermanent });
+  }
+
+  /** Counts the keys that `scan` lists. */
+  count(bucket: BucketState, { tag, ...requested }: CountRange): MaybePromise<number> {
+    const { name, policy } = bucket;
+    if (policy.storesSetMembers) {
+      const countSets = (rest: IndexRange) => this.#sets.countSets(bucket, rest);
+      return this.#runCount({ bucket: name, range: requested, countSlice: countSets });
+    }
+    const now = freezeClock(this.#now);
+    const isFound = (cell: Cell, wanted: string | undefined): boolean =>
+      isListed(policy, cell, now) && hasTag(cell, wanted);
+    const countSlice = (rest: IndexRange): CountSlice => {
+      const candidates = this.#findCandidates(bucket, { ...rest, tag });
+      const isCounted = (cell: Cell): boolean => {
+        if (!isFound(cell, candidates.tag)) return false;
+        this.#checkRenewal(bucket, cell);
+        return true;
+      };
+      return countCells(candidates.cells, isCounted, candidates.maxVisited);
+    };
+    const range = excludeIdempotencyRecords(excludeReserved(policy, requested));
+    return this.#runCount({ bucket: name, range, countSlice, isCounted: (cell) => isFound(cell, tag) });
+  }
+
+  #runCount(task: CountTask): MaybePromise<number> {
+    this.#checkComplete();
+    const budget = this.#budget;
+    if (!budget) return this.#counts.run(task);
+    const countSlice = (rest: IndexRange) => this.withBudget(budget, () => task.countSlice(rest));
+    return this.#counts.run({ ...task, countSlice });
   }
 
   /** Returns the stored entries of each member of a set, including removed members. */
@@ -348,12 +443,8 @@ export class Reader {
 
   scan(bucket: BucketState, range: ScanRange): MaybePromise<Page<Row>> {
     this.#checkComplete();
-    const { firstKey, storesSetMembers } = bucket.policy;
-    const { from = '' } = range;
-    // The keys below `firstKey` are reserved.
-    if (from < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
-    const listsSets = storesSetMembers && !range.conflicts;
-    if (!listsSets) return this.#scanValues(bucket, range);
+    const listsSets = bucket.policy.storesSetMembers && !range.conflicts;
+    if (!listsSets) return this.#scanValues(bucket, excludeReserved(bucket.policy, range));
     if (range.keysOnly) return this.#sets.keys(bucket, range);
     return this.#runSetRead(bucket, (sets) => sets.entries(bucket, range));
   }
@@ -381,10 +472,11 @@ export class Reader {
   }
 
   #scanValues(bucket: BucketState, range: ScanRange): Page<Row> {
-    const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
-    for (const cell of this.#cells(bucket, range)) {
+    const { cells, tag, maxVisited } = this.#findCandidates(bucket, range);
+    const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity, maxVisited);
+    for (const cell of cells) {
       const key = getCellKey(cell);
-      const row = this.#buildRow(bucket.policy, cell, range);
+      const row = hasTag(cell, tag) ? this.#buildRow(bucket.policy, cell, range) : undefined;
       this.#budget?.spend(row?.value.length ?? 0);
       if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
       const hasRoom = row ? page.add(row, key, measureRow(row)) : page.skip(key);
@@ -393,10 +485,14 @@ export class Reader {
     return page.lastPage;
   }
 
-  #cells({ name, conflicts }: BucketState, range: ScanRange): Iterable<Cell> {
-    if (!range.conflicts) return this.#readRange(name, range);
+  #findCandidates({ name, conflicts }: BucketState, range: Omit<ScanRange, 'limit'>): Candidates {
+    const { tag } = range;
     const view = this.#getView(name);
-    return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
+    if (range.conflicts) return { cells: conflicts?.cells(range, (key) => view.get(name, key)) ?? [], tag };
+    if (tag === undefined) return { cells: this.#readRange(name, range) };
+    const tagged = this.#findTagged(name, tag, excludeIdempotencyRecords(range));
+    if (tagged) return { cells: chargeCells(tagged, this.#budget) };
+    return { cells: this.#readRange(name, range), tag, maxVisited: MAX_TAG_TESTS_PER_TURN };
   }
 
   #readRange(bucket: BucketName, range: IndexRange): Iterable<Cell> {
@@ -452,14 +548,6 @@ export class Reader {
 export function encodeReadContext({ policy }: BucketState, cell: Cell): string | undefined {
   if (!policy.keepsSiblings || cell.length === 0) return undefined;
   return contextToText(buildReadContext(cell));
-}
-
-/** The same as `readVisibleValue`, without the value. */
-function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
-  const visible = filterVisible(cell, now);
-  const entry = visible.at(-1);
-  const siblings = policy.keepsSiblings ? withoutRestoredCopies(visible).length : 1;
-  return entry && { value: '', entry, siblings, expiresAt: findLastExpiry(visible) };
 }
 
 function toVisibleRow(key: string, { value, entry, siblings, expiresAt }: VisibleValue): Row {

@@ -44,6 +44,18 @@ export function readVisibleValue(policy: Policy, cell: Cell, now: ReadClock): Vi
   return { value: entry.value as string, entry, siblings, expiresAt: getExpiry(entry) };
 }
 
+/** Whether a listing shows the key. */
+export const isListed = (policy: Policy, cell: Cell, now: ReadClock): boolean =>
+  readVisibleMetadata(policy, cell, now) !== undefined;
+
+/** The same as `readVisibleValue`, without the value. */
+export function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
+  const visible = filterVisible(cell, now);
+  const entry = visible.at(-1);
+  const siblings = policy.keepsSiblings ? withoutRestoredCopies(visible).length : 1;
+  return entry && { value: '', entry, siblings, expiresAt: findLastExpiry(visible) };
+}
+
 /**
  * Returns the size of the value in bytes if it exceeds `maxBytes`, and `undefined` otherwise. The value is
  * not read from the disk. Counters never count as oversized, because clients receive the computed total

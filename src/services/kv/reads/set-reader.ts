@@ -7,6 +7,7 @@ import { stampMillis } from '../../../model/timestamp.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { IndexRange } from '../../../model/base/key-range.ts';
 import { PageBuilder } from './page-builder.ts';
+import type { CountSlice } from './running-counts.ts';
 import { measureCell, measureRow, toRow } from './rows.ts';
 import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
 import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.ts';
@@ -34,6 +35,10 @@ const MAX_LISTED_MEMBERS = 32;
 /** A page of sizes has this many times fewer sets than plain keys, so that it does not block the event loop. */
 const SET_ROW_COST = 8;
 
+/** Returns the prefix of the store keys of a set's members, or `undefined` if no set can have this key. */
+export const findMemberPrefix = (key: string): string | undefined =>
+  key.includes(NUL) ? undefined : key + NUL;
+
 /** Returns the stored entries of each key in a range, including tombstones. */
 type ReadCells = (bucket: BucketState, range: IndexRange) => Iterable<Cell>;
 
@@ -55,8 +60,8 @@ export class SetReader {
 
   /** Yields the stored entries of each member of a set, including removed members. */
   *setMemberCells(bucket: BucketState, key: string, after?: string): Generator<FoundSetMember> {
-    if (key.includes(NUL)) return;
-    const prefix = key + NUL;
+    const prefix = findMemberPrefix(key);
+    if (prefix === undefined) return;
     const range = after === undefined ? { prefix } : { prefix, after: toSetMemberKey(key, after) };
     for (const cell of this.#cells(bucket, range)) {
       const { member } = splitSetMemberKey(getCellKey(cell));
@@ -71,6 +76,22 @@ export class SetReader {
       if (!hasRoom) return page.partialPage;
     }
     return page.lastPage;
+  }
+
+  /** Returns whether a set has any member. It may have to skip many removed ones. */
+  *has(bucket: BucketState, key: string): SlicedRead<boolean> {
+    let page = this.members(bucket, key, { limit: 1 });
+    while (page.rows.length === 0 && page.after !== undefined) {
+      yield;
+      page = this.members(bucket, key, { limit: 1, after: page.after });
+    }
+    return page.rows.length > 0;
+  }
+
+  /** Counts the first non-empty sets of a range. */
+  countSets(bucket: BucketState, range: IndexRange): CountSlice {
+    const { rows, after } = this.keys(bucket, { ...range, limit: MAX_CELLS_PER_TURN / SET_ROW_COST });
+    return { count: rows.length, after };
   }
 
   /**

@@ -83,7 +83,8 @@ export class SnapshotView implements StoreView {
     return original ?? this.#getLiveView().get(bucket, key);
   }
 
-  *cells(bucket: BucketName, range: IndexRange): Iterable<Cell> {
+  /** @param live the live entries to show. The result also has all keys of the range that have changed. */
+  *cells(bucket: BucketName, range: IndexRange, live?: Iterable<Cell>): Iterable<Cell> {
     const saved = this.#getSaved(bucket);
     const savedKeys = saved ? [...saved.order.within(range)] : [];
     let next = 0;
@@ -99,7 +100,7 @@ export class SnapshotView implements StoreView {
       // A key that was created after the snapshot has no original entries.
       return original?.length ? [original] : [];
     };
-    for (const cell of this.#getLiveView().cells(bucket, range)) {
+    for (const cell of live ?? this.#getLiveView().cells(bucket, range)) {
       const key = getCellKey(cell);
       // First yield the saved keys that sort before `key`. They are missing from the live store because they
       // were deleted after the snapshot and their tombstones were garbage-collected.

@@ -6,8 +6,10 @@ import type { VersionVector } from '../../../model/vector/version-vector.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
 import type { StoreView } from '../../../replica/state/store-interface.ts';
+import type { FindTagged } from '../reads/candidates.ts';
 import { Reader } from '../reads/reader.ts';
-import type { SnapshotHandle } from '../../../contract/types/rows.ts';
+import { hasTag } from '../tags/tag-index.ts';
+import type { CountRange, SnapshotHandle } from '../../../contract/types/rows.ts';
 import { SnapshotView } from './snapshot-view.ts';
 import type { TableRegistry } from '../../../model/base/table-registry.ts';
 import { toUserName } from '../../../model/placement/stored-names.ts';
@@ -24,7 +26,8 @@ export interface SnapshotSource {
   readonly now: ReadClock;
   readonly checkRenewal: RenewalCheck;
   view(): StoreView;
-  whenOrdered(bucket: BucketName): Promise<void> | undefined;
+  readonly findTagged: FindTagged;
+  whenSearchable(bucket: BucketName, tag: string | undefined): Promise<void> | undefined;
   bucket(name: string): BucketState;
 }
 
@@ -64,10 +67,10 @@ export class Snapshots {
         hint: 'take a new snapshot',
       });
     };
-    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, kind?: 'scan') => {
+    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, range?: CountRange) => {
       const bucket = getBucket(name);
-      const needsKeyOrder = kind === 'scan' || bucket.policy.storesSetMembers;
-      const building = needsKeyOrder ? this.#source.whenOrdered(bucket.name) : undefined;
+      const needsKeyOrder = range !== undefined || bucket.policy.storesSetMembers;
+      const building = needsKeyOrder ? this.#source.whenSearchable(bucket.name, range?.tag) : undefined;
       if (!building) return read(bucket);
       const result = building.then(() => read(getBucket(name)));
       delayedReads = Promise.allSettled([delayedReads, result]);
@@ -80,7 +83,16 @@ export class Snapshots {
     const checkRenewal: RenewalCheck = (bucket, cell) =>
       this.#source.checkRenewal(bucket, cell, vectors.get(bucket.name));
     const findReadError = (bucket?: BucketName): RumeurError | undefined => bucket && readErrors.get(bucket);
-    const reader = new Reader(view, frozenClock, findReadError, undefined, checkRenewal);
+    const findTagged = this.#createTagFinder(view);
+    const reader = new Reader(
+      view,
+      frozenClock,
+      findReadError,
+      undefined,
+      checkRenewal,
+      undefined,
+      findTagged,
+    );
     // All reads of a snapshot must agree, so a read of one key needs the check too.
     const runForKey = <T>(name: string, key: string, read: (bucket: BucketState) => MaybePromise<T>) =>
       run(name, (bucket) => {
@@ -95,12 +107,24 @@ export class Snapshots {
         readBarrier: () => Promise.reject(invalidArgument('a snapshot does not support linearizable reads')),
         entry: (name, key) => runForKey(name, key, (bucket) => reader.entry(bucket, key)),
         members: (name, key, range) => run(name, (bucket) => reader.members(bucket, key, range)),
-        scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), 'scan'),
+        scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), range),
+        has: (name, key) => runForKey(name, key, (bucket) => reader.has(bucket, key)),
+        hasMember: (name, key, member) => run(name, (bucket) => reader.hasMember(bucket, key, member)),
+        countMembers: (name, key) => run(name, (bucket) => reader.countMembers(bucket, key)),
+        count: (name, range) => run(name, (bucket) => reader.count(bucket, range), range),
       },
       end: () => {
         if (delayedReads) void delayedReads.then(() => this.#open.delete(view));
         else this.#open.delete(view);
       },
+    };
+  }
+
+  /** A key had a tag at the time of a snapshot only if it has the tag now, or has changed since. */
+  #createTagFinder(view: SnapshotView): FindTagged {
+    return (bucket, tag, range) => {
+      const live = this.#source.findTagged(bucket, tag, range);
+      return live && Iterator.from(view.cells(bucket, range, live)).filter((cell) => hasTag(cell, tag));
     };
   }
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { getVersionToInvalidate, isDeletable } from '../../../model/ephemeral-keys.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
-import { findLargest, type TableRegistry } from '../../../model/base/table-registry.ts';
+import type { TableRegistry } from '../../../model/base/table-registry.ts';
 import type { Entry } from '../../../model/entry.ts';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.ts';
 import { createStamp, maxStamp, type Stamp, stampMillis } from '../../../model/timestamp.ts';
@@ -20,7 +20,7 @@ import {
   RULE_LIFETIME_MS,
   type RuleFilter,
 } from './invalidation-rules.ts';
-import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.ts';
+import { getTags } from './tag-index.ts';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.ts';
 import { toUserName } from '../../../model/placement/stored-names.ts';
 import { getVersion } from '../../../model/renewals-and-invalidations.ts';
@@ -29,11 +29,6 @@ import { parseRule, toRuleOp } from './stored-rules.ts';
 
 /** The maximum number of keys invalidated in one commit. */
 const KEYS_PER_COMMIT = 1_000;
-/**
- * The delay in milliseconds before a bucket's tag index is rebuilt, after the index has exceeded its memory
- * limit. In the meantime, invalidations scan the bucket.
- */
-const REINDEX_AFTER_MS = 600_000;
 
 /**
  * How long a holder waits before it applies another peer's rule to its stored values. That peer's tombstones
@@ -49,7 +44,6 @@ export interface InvalidationStore {
   readonly engine: Pick<Engine, 'state' | 'buckets' | 'closedError' | 'peekStamp'>;
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
-  whenOrdered(bucket: BucketName): Promise<void> | undefined;
   /** Resolves when all earlier writes are readable. Returns `undefined` if no write is pending. */
   whenApplied(): Promise<void> | undefined;
   readonly scan: Reads['scan'];
@@ -81,20 +75,6 @@ interface RuleOverflow {
   isPending: boolean;
 }
 
-interface IndexSlot {
-  readonly index: TagIndex;
-  readonly loaded: Promise<void>;
-  /** The store that was indexed. A reopened store needs a new index. */
-  readonly view: StoreView;
-  /** Monotonic time in milliseconds. */
-  readonly createdAt: number;
-}
-
-function needsRebuild(slot: IndexSlot, view: StoreView, now: number): boolean {
-  if (slot.view !== view) return true;
-  return slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS;
-}
-
 /**
  * Invalidates values by tag, prefix or pattern. It deletes the matching values on this peer, and stores a
  * rule in the bucket. For one minute, every holder with that rule deletes the older matching writes that it
@@ -103,7 +83,6 @@ function needsRebuild(slot: IndexSlot, view: StoreView, now: number): boolean {
  */
 export class Invalidations {
   readonly #store: InvalidationStore;
-  readonly #indexes = new Map<BucketName, IndexSlot>();
   readonly #rules = new InvalidationRules();
   /** The store whose rules have been loaded. */
   #loaded: ReadableState | undefined;
@@ -129,9 +108,6 @@ export class Invalidations {
       'invalidation_history_bytes',
       MAX_RULE_HISTORY_BYTES,
       () => this.#rules.historyBytes,
-    );
-    store.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
-      findLargest(this.#indexes.values(), ({ index }) => index.bytes),
     );
     this.#loadRules();
   }
@@ -379,38 +355,17 @@ export class Invalidations {
     }
   }
 
-  /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
-  async *#findCandidates(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
-    const tagged = filter.tag === undefined ? undefined : await this.#findTagged(bucket, filter.tag);
-    if (tagged) yield* this.#pageTagged(tagged);
-    else yield* this.#pageRange(bucket, filter);
-  }
-
-  async *#pageTagged(tagged: ReadonlySet<string>): AsyncGenerator<string[]> {
-    // Keys that get the tag from now on follow the present ones. This limit keeps them from prolonging the loop.
-    let remaining = tagged.size;
-    let page: string[] = [];
-    for (const key of tagged) {
-      page.push(key);
-      remaining--;
-      if (remaining === 0) break;
-      if (page.length < KEYS_PER_COMMIT) continue;
-      yield page;
-      page = [];
-      await this.#takeTurn();
-    }
-    yield page;
-  }
-
   /** Waits for a turn of the event loop that no other invalidation uses, so that their work does not add up. */
   #takeTurn(): Promise<void> {
     this.#lastTurn = this.#lastTurn.then(() => nextTurn());
     return this.#lastTurn;
   }
 
-  async *#pageRange(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
+  /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
+  async *#findCandidates(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
     const range = {
       prefix: getCommonPrefix(filter),
+      tag: filter.tag,
       ...(filter.from !== undefined && { from: filter.from }),
       ...(filter.to !== undefined && { to: filter.to }),
       limit: KEYS_PER_COMMIT,
@@ -427,34 +382,8 @@ export class Invalidations {
     } while (after !== undefined);
   }
 
-  /**
-   * Returns the keys that have the tag, or `undefined` if the tag index is too large. The index is built on
-   * first use.
-   */
-  async #findTagged(bucket: BucketName, tag: string): Promise<ReadonlySet<string> | undefined> {
-    await this.#store.whenOrdered(bucket);
-    const view = this.#store.view(bucket);
-    const now = performance.now();
-    let slot = this.#indexes.get(bucket);
-    if (!slot || needsRebuild(slot, view, now)) {
-      const index = new TagIndex();
-      const loaded = index.load(() => this.#store.view(bucket), bucket);
-      slot = { index, view, createdAt: now, loaded };
-      this.#indexes.set(bucket, slot);
-    }
-    try {
-      await slot.loaded;
-    } catch (error) {
-      this.#indexes.delete(bucket);
-      throw error;
-    }
-    await this.#waitForPendingWrites();
-    return slot.index.findKeys(tag);
-  }
-
-  /** Frees the tag index and the invalidation rules of a dropped copy. */
+  /** Frees the invalidation rules of a dropped copy. */
   forget(bucket: BucketName): void {
-    this.#indexes.delete(bucket);
     this.#rules.forget(bucket);
     this.#overflows.delete(bucket);
     this.#observedSince.delete(bucket);
@@ -467,14 +396,13 @@ export class Invalidations {
   recordChanges(list: ChangeList): void {
     this.#loadRules();
     const mayMatchRule = list.from && this.#mayHaveRules(list.bucket);
-    if (mayMatchRule || this.#indexes.has(list.bucket)) {
+    if (mayMatchRule) {
       for (const change of list.changes) this.recordChange(change);
     }
   }
 
-  recordChange({ bucket, entry, before, cell, from }: CellUpdate): void {
+  recordChange({ bucket, entry, cell, from }: CellUpdate): void {
     const { key } = entry;
-    this.#indexes.get(bucket)?.index.update(key, before, cell);
     // Rules apply only to the writes that arrive from other peers.
     if (!from || !this.#mayHaveRules(bucket)) return;
     const [current] = cell;

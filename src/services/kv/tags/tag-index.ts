@@ -1,112 +1,106 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { withoutShadowed } from '../../../model/renewals-and-invalidations.ts';
 import { copyString } from '../../../model/base/bytes.ts';
-import type { BucketName } from '../../../model/base/ids.ts';
-import { type Cell, getCellKey } from '../../../model/cell.ts';
-import type { IndexRange } from '../../../model/base/key-range.ts';
-import { processHeap } from '../../../runtime/js-heap.ts';
-import type { StoreView } from '../../../replica/state/store-interface.ts';
+import { type IndexRange, isInRange } from '../../../model/base/key-range.ts';
+import { ShardedMap } from '../../../model/base/sharded-map.ts';
+import { SortedKeys } from '../../../model/base/sorted-keys.ts';
+import type { Cell } from '../../../model/cell.ts';
 
-/** The number of keys to index before yielding to the event loop. */
-const KEYS_PER_TURN = 1_000;
-/** Estimated heap bytes of one pair of tag and key, apart from their text. */
-const PAIR_OVERHEAD_BYTES = 200;
-
-/** The limit for the index of one bucket: a sixteenth of the heap. */
-export const MAX_TAG_INDEX_BYTES = Math.floor(processHeap.maxBytes / 16);
+/** Estimated heap bytes, apart from text: of a key, of a tag, of a tag's list, and of one key in such a list. */
+const KEY_BYTES = 24;
+const TAG_BYTES = 72;
+const LIST_BYTES = 320;
+const PAIR_BYTES = 12;
 
 export function getTags(cell: Cell): readonly string[] {
   const current = withoutShadowed(cell)[0];
   return current?.meta?.tags ?? [];
 }
 
+/** Every key passes the test for no tag. */
+export const hasTag = (cell: Cell, tag: string | undefined): boolean =>
+  tag === undefined || getTags(cell).includes(tag);
+
 /**
- * Maps the tags of one bucket to the keys that have them.
+ * Maps the tags of one bucket to the keys that have them, including expired keys. Call `add` for each stored key,
+ * and `update` for each change. The two may overlap in any order.
  *
- * Call `load` once, and then `update` for every change. If the index exceeds its memory limit, it discards
- * its contents and `findKeys` returns `undefined`. The caller must then scan the bucket instead.
+ * A key is indexed under all of its tags or under none, and its tags share one copy of its text.
  */
 export class TagIndex {
   /** Estimated heap usage. */
   bytes = 0;
-  readonly #maxBytes: number;
-  #keysByTag: Map<string, Set<string>> | undefined = new Map();
+  /** Many tags have only one key, which is stored without a list to save memory. */
+  readonly #keysByTag = new ShardedMap<string | SortedKeys>();
 
-  constructor(maxBytes = MAX_TAG_INDEX_BYTES) {
-    this.#maxBytes = maxBytes;
-  }
-
-  get hasOverflowed(): boolean {
-    return this.#keysByTag === undefined;
-  }
-
-  /**
-   * Indexes the stored keys, yielding to the event loop between batches.
-   * @throws if the store cannot be read
-   */
-  async load(view: () => StoreView, bucket: BucketName): Promise<void> {
-    let range: IndexRange = {};
-    while (!this.hasOverflowed) {
-      const after = this.#loadBatch(view().cells(bucket, range));
-      await nextTurn();
-      if (after === undefined) return;
-      range = { after };
+  /** Indexes the current entries of a key, unless the key is indexed already. */
+  add(key: string, cell: Cell): void {
+    const tags = getTags(cell);
+    if (tags.length === 0) return;
+    // Copy the strings: a substring would keep its whole source text in memory.
+    const copy = copyString(key);
+    let isNew = false;
+    for (const tag of tags) {
+      if (this.#addPair(tag, copy)) isNew = true;
     }
-  }
-
-  /** Returns the key to resume after, or `undefined` if no cells remain. */
-  #loadBatch(cells: Iterable<Cell>): string | undefined {
-    let count = 0;
-    for (const cell of cells) {
-      const key = getCellKey(cell);
-      this.update(key, [], cell);
-      count++;
-      if (count === KEYS_PER_TURN) return key;
-    }
-    return undefined;
+    if (isNew) this.bytes += KEY_BYTES + key.length;
   }
 
   update(key: string, before: Cell, after: Cell): void {
-    if (this.hasOverflowed) return;
+    const oldTags = getTags(before);
     const tags = getTags(after);
-    for (const tag of getTags(before)) {
-      // A key that keeps its tag also keeps its position, on which a running invalidation relies.
-      if (!tags.includes(tag)) this.#remove(tag, key);
+    const areSame = oldTags.length === tags.length && oldTags.every((tag, i) => tag === tags[i]);
+    if (!areSame) this.#remove(key, oldTags);
+    this.add(key, after);
+  }
+
+  /** Yields the keys of a range that have the tag, in order. The index must not change meanwhile. */
+  findKeys(tag: string, range: IndexRange): Iterable<string> {
+    const keys = this.#keysByTag.get(tag);
+    if (keys instanceof SortedKeys) return keys.within(range);
+    return keys !== undefined && isInRange(range, keys) ? [keys] : [];
+  }
+
+  #remove(key: string, tags: readonly string[]): void {
+    let wasIndexed = false;
+    for (const tag of tags) {
+      if (this.#removePair(tag, key)) wasIndexed = true;
     }
-    for (const tag of tags) this.#add(tag, key);
-    if (this.bytes <= this.#maxBytes) return;
-    this.#keysByTag = undefined;
-    this.bytes = 0;
+    if (wasIndexed) this.bytes -= KEY_BYTES + key.length;
   }
 
-  /**
-   * Returns the keys that have the tag, or `undefined` if the index has overflowed. The set is not a copy:
-   * later updates remove keys from it, and add keys at its end.
-   */
-  findKeys(tag: string): ReadonlySet<string> | undefined {
-    if (!this.#keysByTag) return undefined;
-    return this.#keysByTag.get(tag) ?? new Set();
-  }
-
-  #add(tag: string, key: string): void {
-    let keys = this.#keysByTag?.get(tag);
-    if (keys?.has(key)) return;
-    // Copy the strings: a substring would keep its whole source text in memory.
-    if (!keys) {
-      keys = new Set();
-      this.#keysByTag?.set(copyString(tag), keys);
+  /** Returns whether the pair is new. */
+  #addPair(tag: string, key: string): boolean {
+    const stored = this.#keysByTag.get(tag);
+    if (stored === key) return false;
+    if (stored === undefined) {
+      this.#keysByTag.set(copyString(tag), key);
+      this.bytes += TAG_BYTES + tag.length + PAIR_BYTES;
+      return true;
     }
-    keys.add(copyString(key));
-    this.bytes += measurePair(tag, key);
+    const keys = stored instanceof SortedKeys ? stored : this.#createList(tag, stored);
+    const isNew = keys.insert(key);
+    if (isNew) this.bytes += PAIR_BYTES;
+    return isNew;
   }
 
-  #remove(tag: string, key: string): void {
-    const keys = this.#keysByTag?.get(tag);
-    if (!keys?.has(key)) return;
-    keys.delete(key);
-    if (keys.size === 0) this.#keysByTag?.delete(tag);
-    this.bytes -= measurePair(tag, key);
+  #createList(tag: string, firstKey: string): SortedKeys {
+    const keys = new SortedKeys();
+    keys.insert(firstKey);
+    this.#keysByTag.set(tag, keys);
+    this.bytes += LIST_BYTES;
+    return keys;
+  }
+
+  /** Returns whether the pair was indexed. */
+  #removePair(tag: string, key: string): boolean {
+    const stored = this.#keysByTag.get(tag);
+    const isList = stored instanceof SortedKeys;
+    const wasIndexed = isList ? stored.remove(key) : stored === key;
+    if (!wasIndexed) return false;
+    this.bytes -= PAIR_BYTES;
+    if (isList && stored.size > 0) return true;
+    this.#keysByTag.delete(tag);
+    this.bytes -= TAG_BYTES + tag.length + (isList ? LIST_BYTES : 0);
+    return true;
   }
 }
-
-const measurePair = (tag: string, key: string): number => PAIR_OVERHEAD_BYTES + tag.length + key.length;

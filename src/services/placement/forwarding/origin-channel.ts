@@ -1,6 +1,6 @@
 import type { Reply } from '../../../contract/operation.ts';
 import { encodeClamp } from '../../../contract/operations/clamp-option.ts';
-import { PROTOCOL_18, toProtocol18Options } from '../../../contract/operations/protocol-18-options.ts';
+import { callProtocol18, PROTOCOL_18 } from '../../../contract/operations/protocol-18-options.ts';
 import type { Options } from '../../../contract/shared-options.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import { CALL_PROTECTION_MS } from '../../../protocol/link-state.ts';
@@ -56,7 +56,19 @@ export class OriginChannel implements Channel {
     return this.#pending.values().every(({ sentAt }) => now - sentAt < CALL_PROTECTION_MS);
   }
 
-  async call<R extends Reply>(
+  call<R extends Reply>(
+    caller: Caller,
+    name: string,
+    args: readonly unknown[],
+    options: Options,
+  ): Promise<R> {
+    if (this.#stream.protocol !== PROTOCOL_18) return this.#send(caller, name, args, options);
+    const send = (knownName: string, known: Options): Promise<R> =>
+      this.#send(caller, knownName, args, encodeClamp(name, known));
+    return callProtocol18(name, options, send) as Promise<R>;
+  }
+
+  async #send<R extends Reply>(
     caller: Caller,
     name: string,
     args: readonly unknown[],
@@ -67,8 +79,6 @@ export class OriginChannel implements Channel {
     const owner = 'ephemeral' in options ? caller.getOwner?.() : undefined;
     const sentAt = performance.now();
     const callDeadline = findDeadline(options);
-    const known =
-      this.#stream.protocol === PROTOCOL_18 ? encodeClamp(name, toProtocol18Options(name, options)) : options;
     this.#stream.send({
       type: 'call',
       channel: this.id,
@@ -76,7 +86,7 @@ export class OriginChannel implements Channel {
       name,
       // An omitted argument would arrive as `null`.
       args: args.filter((argument) => argument !== undefined),
-      options: { ...known, signal: undefined, session: toForwardedSession(caller, options) },
+      options: { ...options, signal: undefined, session: toForwardedSession(caller, options) },
       callerId: caller.auth.callerId,
       subjectGrants: caller.auth.subjectGrants,
       owner: owner?.id,

@@ -5,10 +5,7 @@ import {
   MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
 } from '../../../../src/services/kv/tags/invalidation-rules.ts';
-import { TagIndex } from '../../../../src/services/kv/tags/tag-index.ts';
-import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
-import type { Cell } from '../../../../src/model/cell.ts';
-import { sealEntry } from '../../../../src/model/entry.ts';
+import { type BucketName, DEFAULT_BUCKET } from '../../../../src/model/base/ids.ts';
 import { createStamp } from '../../../../src/model/timestamp.ts';
 
 const NOW = createStamp(1000);
@@ -123,35 +120,5 @@ describe('invalidation rules', () => {
     rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, createStamp(2000));
     expect(rules.bytes).toBe(bytes);
     expect(rules.appliesTo(DEFAULT_BUCKET, 'a-b', [], createStamp(1500))).toBe(true);
-  });
-});
-
-describe('the tag index', () => {
-  const tagged = (tag: string): Cell => [
-    sealEntry({
-      writerId: 'o'.repeat(21) as WriterId,
-      seq: 1,
-      stamp: NOW,
-      key: 'k',
-      value: '1',
-      meta: { tags: [tag] },
-    }),
-  ];
-
-  test('forgets the tags of replaced and removed values', () => {
-    const index = new TagIndex();
-    index.update('k', [], tagged('old'));
-    index.update('k', tagged('old'), tagged('new'));
-    expect(index.findKeys('old')).toEqual(new Set());
-    expect(index.findKeys('new')).toEqual(new Set(['k']));
-    index.update('k', tagged('new'), []);
-    expect(index.bytes).toBe(0);
-  });
-
-  test('frees its memory and returns no keys when it exceeds its limit', () => {
-    const index = new TagIndex(1000);
-    for (let i = 0; i < 10; i++) index.update(`k${i}`, [], tagged('tag'));
-    expect(index.findKeys('tag')).toBeUndefined();
-    expect(index.bytes).toBe(0);
   });
 });
