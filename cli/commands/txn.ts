@@ -2,18 +2,19 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.ts';
 import { EXIT } from '../exit-codes.ts';
-import { getPropertyText, splitJson, validateAndCompact } from '../../src/model/base/json-text.ts';
+import { splitJson, validateAndCompact } from '../../src/model/base/json-text.ts';
 import { formatName, print, printDiagnostic } from '../output.ts';
 import type { TransactionItem } from '../../src/contract/types/transactions.ts';
-import { isRecord } from '../../src/model/base/is-json.ts';
+import { keepValueText } from '../../src/contract/patch-fields.ts';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'a JSON array of checks and writes, as for POST /txn; - reads it from stdin']],
     options: COMMIT_FLAGS.filter(([flags]) => flags.startsWith('--idempotency-key')),
     details: `Each item has a "key", an optional "bucket", and one more field: "version" checks the key (null
-      means absent), "value" sets it, "deleted": true deletes it, and "incr" adds to it. A transfer is
-      [{"bucket":"eu","key":"alice","incr":-5}, {"bucket":"us","key":"bob","incr":5}]. The buckets must be
+      means absent), "value" sets it, "patch" sets some of its fields, "deleted": true deletes it, and "incr"
+      adds to it. "remove", "min", "max" and "clamp" work as in the commands patch and incr. A transfer is
+      [{"bucket":"eu","key":"alice","incr":-5,"min":0}, {"bucket":"us","key":"bob","incr":5}]. The buckets must be
       leader buckets. Prints OK once all writes have committed. If checks fail, the command writes nothing,
       lists their keys and exits with code 4.`,
     examples: ['leader1 txn transfer.json', 'leader1 txn transfer.json --idempotency-key transfer-17'],
@@ -48,10 +49,5 @@ async function readItems(file: string): Promise<unknown[]> {
     throw usageError('txn', `cannot read the transaction: ${(error as Error).message}`);
   }
   if (!json.startsWith('[')) throw usageError('txn', 'the transaction must be a JSON array');
-  return splitJson(json).map((text) => {
-    const item: unknown = JSON.parse(text);
-    if (!isRecord(item)) return item;
-    const value = getPropertyText(text, 'value');
-    return value === undefined ? item : { ...item, value };
-  });
+  return splitJson(json).map((text) => keepValueText(JSON.parse(text), text));
 }

@@ -291,6 +291,7 @@ const copyList = (value: unknown): unknown => (Array.isArray(value) ? value.slic
 
 /** Copies an item of a batch or a transaction, for the same reason. */
 export function copyItem<T extends object>(item: T): T {
+  if ('remove' in item) return { ...item, remove: copyList(item.remove) };
   return 'tags' in item ? { ...item, tags: copyList(item.tags) } : { ...item };
 }
 

@@ -1,6 +1,7 @@
 /** Validates the arguments of a patch. Browsers load this module, so it must not load Zod. */
 import { invalidArgument, RumeurError } from '../model/base/errors.ts';
-import { describeJsonType, listProperties } from '../model/base/json-text.ts';
+import { describeJsonType, getPropertyText, listProperties } from '../model/base/json-text.ts';
+import { isRecord } from '../model/base/is-json.ts';
 import type { FieldChange } from '../model/write-op.ts';
 import { quote } from '../plumbing/did-you-mean.ts';
 
@@ -33,6 +34,17 @@ export const createFieldsError = (found: string): RumeurError =>
   new RumeurError('VALUE_INVALID', `the fields of a patch must be an object, not ${found}`, {
     hint: 'pass an object such as {"price": 550}, or replace the whole value with set',
   });
+
+/**
+ * Returns a parsed item of a batch or a transaction, with its `value` or `patch` as JSON text. Their numbers then keep
+ * their precision.
+ * @param json the text of the item
+ */
+export function keepValueText(item: unknown, json: string): unknown {
+  if (!isRecord(item)) return item;
+  const name = 'value' in item ? 'value' : 'patch';
+  return name in item ? { ...item, [name]: getPropertyText(json, name) } : item;
+}
 
 /** The inverse of `listFieldChanges`. */
 export function formatFieldChanges(changes: Iterable<FieldChange>): { fields: string; remove: string[] } {

@@ -9,6 +9,7 @@ import {
   MAX_PREPARE_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
   MAX_TRANSACTION_ITEMS,
+  REJECTION_CODES,
   type TransactionCommand,
   type TransactionHeader,
   type TransactionVerdict,
@@ -39,7 +40,7 @@ export const boundedList = <T>(item: z.ZodType<T>, max: number): z.ZodType<T[]> 
   z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= max).pipe(z.array(item));
 
 /** The fields that an increment adds to an op. */
-export const createIncrementFields = () => ({
+const createIncrementFields = () => ({
   increment: z.int(),
   min: z.int().exactOptional(),
   max: z.int().exactOptional(),
@@ -73,11 +74,18 @@ export const createHeaderSchema = (): z.ZodType<TransactionHeader> =>
     ),
   });
 
+const createRejectionSchema = () =>
+  z.object({
+    code: z.enum(REJECTION_CODES),
+    hint: z.string().exactOptional(),
+    details: z.record(z.string(), z.unknown()).exactOptional(),
+  });
+
 export const createVerdictSchema = (): z.ZodType<TransactionVerdict> =>
   z.union([
     z.object({ rows: createResultRowsSchema() }),
     z.object({ failed: boundedList(z.int(), MAX_TRANSACTION_ITEMS) }),
-    z.object({ invalid: z.string() }),
+    z.object({ invalid: z.string(), error: createRejectionSchema().exactOptional() }),
   ]);
 
 export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> {
@@ -91,7 +99,8 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
       value: z.string().nullable(),
       tags: boundedList(id, MAX_TAGS).exactOptional(),
     }),
-    z.object({ ...opFields, increment: z.int() }),
+    z.object({ ...opFields, ...createIncrementFields() }),
+    z.object({ key, ...createPatchFields() }),
   ]);
   const idempotency = z.object({ key: id, fingerprint: id }).exactOptional();
   const part = {

@@ -2,6 +2,7 @@ import { encodeValue } from '../../contract/key-value-validation.ts';
 import type { AtomicOperation } from '../../contract/types/transaction-builders.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { type CallGuard, copyItem } from '../call-guard.ts';
+import { encodeFields } from '../patch.ts';
 import { discardLoads } from '../running-loads.ts';
 import { checkNoCallback } from '../refuse-callbacks.ts';
 import type { TransactionItem } from '../../contract/types/transactions.ts';
@@ -21,6 +22,8 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
   const operation: AtomicOperation = {
     check: (key, version, options) => add({ ...options, key, version }),
     set: (key, value, options) => add({ ...options, key, value: encodeValue(value, guard.invoker.limits) }),
+    patch: (key, fields, options) =>
+      add({ ...options, key, patch: encodeFields(fields, guard.invoker.limits) }),
     delete: (key, options) => add({ ...options, key, deleted: true }),
     incr: (key, incr = 1, options) => add({ ...options, key, incr }),
     async commit(options, ...rest: unknown[]) {

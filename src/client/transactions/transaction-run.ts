@@ -8,6 +8,10 @@ import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import type { CallGuard } from '../call-guard.ts';
 import type { ReplyOf } from '../../contract/operations/operation-map.ts';
 import { isRecord } from '../../model/base/is-json.ts';
+import { formatFieldChanges, listFieldChanges } from '../../contract/patch-fields.ts';
+import { changeFields, createNothingToPatchError } from '../../model/patch.ts';
+import type { FieldChange } from '../../model/write-op.ts';
+import { encodeFields, parseRemove } from '../patch.ts';
 
 export interface KeyInBucket {
   readonly bucket: string;
@@ -26,7 +30,13 @@ interface BufferedDelete extends KeyInBucket {
   readonly value?: never;
 }
 
-type BufferedWrite = BufferedSet | BufferedDelete;
+interface BufferedPatch extends KeyInBucket {
+  readonly patch: string;
+  readonly remove: readonly string[];
+  readonly deleted?: never;
+}
+
+type BufferedWrite = BufferedSet | BufferedDelete | BufferedPatch;
 
 interface VersionCheck extends KeyInBucket {
   /** The version that the run has read, or `null` if the key did not exist. */
@@ -69,6 +79,11 @@ export class TransactionRun {
         const target = this.#locate(key, options, 'ttlMs', 'tags');
         this.#write({ ...options, ...target, value: encodeValue(value, this.#guard.invoker.limits) });
       },
+      patch: (key: unknown, fields: unknown, options?: { readonly remove?: unknown }) => {
+        const target = this.#locate(key, options, 'remove');
+        const text = encodeFields(fields, this.#guard.invoker.limits);
+        this.#patch(target, listFieldChanges(text, parseRemove(options?.remove)));
+      },
       delete: (key: unknown, options: unknown) =>
         this.#write({ ...this.#locate(key, options), deleted: true }),
       keys: refuseRangeRead,
@@ -96,10 +111,16 @@ export class TransactionRun {
     return { bucket: bucket as string, key };
   }
 
-  #read({ bucket, key }: KeyInBucket): Promise<string | undefined> | string | undefined {
+  async #read(target: KeyInBucket): Promise<string | undefined> {
+    const written = this.#writes.get(toKeyId(target));
+    if (!written) return this.#readStored(target);
+    if (!('patch' in written)) return written.value;
+    const stored = await this.#readStored(target);
+    return patchText(target.key, stored, listFieldChanges(written.patch, written.remove));
+  }
+
+  #readStored({ bucket, key }: KeyInBucket): Promise<string | undefined> {
     const id = toKeyId({ bucket, key });
-    const written = this.#writes.get(id);
-    if (written) return written.value;
     const earlier = this.#reads.get(id);
     if (earlier) return earlier;
     this.#checkRoom();
@@ -115,6 +136,19 @@ export class TransactionRun {
     return text;
   }
 
+  /** Combines a patch with the buffered write of its key, because a run has one write for each key. */
+  #patch(target: KeyInBucket, changes: readonly FieldChange[]): void {
+    const written = this.#writes.get(toKeyId(target));
+    if (written && !('patch' in written)) {
+      const value = patchText(target.key, written.value, changes);
+      this.#write({ ...(written as BufferedSet), value });
+      return;
+    }
+    const earlier = written ? listFieldChanges(written.patch, written.remove) : [];
+    const { fields, remove } = formatFieldChanges(new Map([...earlier, ...changes]));
+    this.#write({ ...target, patch: fields, remove });
+  }
+
   #write(write: BufferedWrite): void {
     const id = toKeyId(write);
     if (!this.#writes.has(id)) this.#checkRoom();
@@ -127,6 +161,12 @@ export class TransactionRun {
       hint: 'split the work into several transactions',
     });
   }
+}
+
+/** @throws `NOT_FOUND`, `VALUE_INVALID` */
+function patchText(key: string, text: string | undefined, patch: readonly FieldChange[]): string {
+  if (text === undefined) throw createNothingToPatchError(key);
+  return changeFields({ key, patch }, text);
 }
 
 /** Returns the options of a call that only the client validates. @throws `ARGUMENT_INVALID` */

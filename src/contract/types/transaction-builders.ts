@@ -2,9 +2,11 @@ import type {
   AbortOption,
   AfterJson,
   AsValue,
+  BoundOptions,
   BucketOption,
   CommitOptions,
   Json,
+  PatchOptions,
   WriteOptions,
 } from './options.ts';
 import type { TransactionResult } from './transactions.ts';
@@ -14,6 +16,9 @@ export type TransactionKeyOptions = Pick<BucketOption, 'bucket'>;
 
 /** The options of a `set` in a transaction. */
 export type TransactionSetOptions = Pick<WriteOptions, 'bucket' | 'ttlMs' | 'tags'>;
+
+/** The options of a `patch` in a transaction. */
+export type TransactionPatchOptions = Pick<PatchOptions, 'bucket' | 'remove'>;
 
 /**
  * Collects checks and writes, which `commit` applies all together or not at all. It may have up to 1,000 of
@@ -25,19 +30,26 @@ export interface AtomicOperation {
   check(key: string, version: string | null, options?: TransactionKeyOptions): this;
   /** Writes a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): this;
+  /** Sets or removes some fields of an object, as `patch` of the database does. If it fails, so does `commit`. */
+  patch<T extends object>(
+    key: string,
+    fields: Partial<T> & AsValue<Partial<T>>,
+    options?: TransactionPatchOptions,
+  ): this;
   /** Deletes a key, if it exists. */
   delete(key: string, options?: TransactionKeyOptions): this;
   /**
-   * Adds to a counter. `ttlMs` applies only if the increment creates the counter.
+   * Adds to a counter. `ttlMs` applies only if the increment creates the counter. If `min` or `max` refuses
+   * it, `commit` fails with `OUT_OF_BOUNDS`.
    * @param by an integer, default 1; negative to decrement
    */
-  incr(key: string, by?: number, options?: Omit<TransactionSetOptions, 'tags'>): this;
+  incr(key: string, by?: number, options?: Omit<TransactionSetOptions, 'tags'> & BoundOptions): this;
   /**
    * Commits the transaction. If checks fail, it writes nothing and resolves with their keys.
    * @throws `KEY_LOCKED`, `TRANSACTION_ABORTED` (nothing was written: try again); `OUTCOME_UNKNOWN` (build
    *   the same transaction again, and commit it with the same `idempotencyKey`); `UNSUPPORTED_BY_POLICY` for
    *   a gossip bucket; `TOO_LARGE` above 16 buckets or 1,000 checks and writes;
-   *   the errors of `set` and `incr`
+   *   the errors of `set`, `patch` and `incr`
    */
   commit(options?: AbortOption & Omit<CommitOptions, 'acks'>): Promise<TransactionResult>;
 }
@@ -59,6 +71,15 @@ export interface Transaction {
   ): Promise<(AfterJson<T> | undefined)[]>;
   /** Buffers a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): void;
+  /**
+   * Buffers a patch, which keeps the TTL and the tags. If the key is absent or no object, a later read of it in this
+   * run fails, and so does the commit. @throws the errors of `patch`
+   */
+  patch<T extends object>(
+    key: string,
+    fields: Partial<T> & AsValue<Partial<T>>,
+    options?: TransactionPatchOptions,
+  ): void;
   /** Buffers a delete. */
   delete(key: string, options?: TransactionKeyOptions): void;
 }

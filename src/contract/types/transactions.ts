@@ -1,4 +1,5 @@
 /* The request and the reply of the operation `txn`. */
+import type { BoundOptions } from './options.ts';
 
 /** The expiry of a value that a transaction writes. */
 export interface ItemExpiry {
@@ -12,8 +13,9 @@ export interface ItemExpiry {
 export type TransactionItem = { readonly bucket?: string | undefined; readonly key: string } & (
   | { readonly version: string | null }
   | ({ readonly value: unknown; readonly tags?: readonly string[] | undefined } & ItemExpiry)
+  | { readonly patch: unknown; readonly remove?: readonly string[] | undefined }
   | { readonly deleted: true }
-  | ({ readonly incr: number } & ItemExpiry)
+  | ({ readonly incr: number } & ItemExpiry & BoundOptions)
 );
 
 /** The result of one write of a committed transaction. */

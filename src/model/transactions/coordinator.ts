@@ -13,6 +13,7 @@ import {
   type StepResult,
   type StepRound,
   toSteps,
+  type TransactionOp,
   type TransactionOutcome,
   type TransactionPart,
   type TransactionPlan,
@@ -194,13 +195,19 @@ function describeIdempotency({ idempotencyKey: key, checks, ops }: TransactionPl
   if (key === undefined) return {};
   const checkFields = checks.map((check) => [check.bucket, check.key, check.version]);
   const opFields = ops.map((op) => {
-    const change = 'increment' in op ? op.increment : [op.value, op.tags];
     // Wrap `expiresAt` in a list, so that it hashes differently from a TTL with the same number.
     const expiry = op.ttlMs ?? [op.expiresAt];
-    return [op.bucket, op.key, change, expiry];
+    return [op.bucket, op.key, describeChange(op), expiry];
   });
   const fingerprint = hashText(JSON.stringify([checkFields, opFields]));
   return { idempotency: { key, fingerprint } };
+}
+
+function describeChange(op: TransactionOp): unknown {
+  if ('patch' in op) return { patch: op.patch };
+  if ('value' in op) return [op.value, op.tags];
+  const { increment, min, max, refuses } = op;
+  return (min ?? max) === undefined ? increment : { increment, min, max, refuses };
 }
 
 function toResult(reply: StepReply | undefined, bucket: BucketName): StepResult | RumeurError {
@@ -227,9 +234,7 @@ function toOutcome(result: StepResult | RumeurError): TransactionOutcome | Rumeu
   const { verdict } = result;
   if (!verdict) return createUnknownError();
   if (!('invalid' in verdict)) return verdict;
-  return new RumeurError('VALUE_INVALID', verdict.invalid, {
-    hint: 'set the key to an integer, or delete it',
-  });
+  return new RumeurError(verdict.error?.code ?? 'VALUE_INVALID', verdict.invalid, verdict.error);
 }
 
 const createAbortedError = (reason: string): RumeurError =>

@@ -1,7 +1,8 @@
 /* The requests and commands of transactions. docs/internals/transactions.md explains the protocol. */
-import type { RumeurError } from '../base/errors.ts';
+import type { ErrorBody, RumeurError } from '../base/errors.ts';
 import type { BucketName } from '../base/ids.ts';
 import type { OpResultRow } from '../consensus/op-result-row.ts';
+import type { Bounds, PatchOp } from '../write-op.ts';
 
 /** The protocol's limit on checks, and separately on ops. The `txn` operation also limits their sum. */
 export const MAX_TRANSACTION_ITEMS = 1000;
@@ -15,10 +16,11 @@ export interface VersionCheck {
   readonly version: string | null;
 }
 
-/** A set, a delete or an increment. See `PutOp` and `IncrementOp`. */
+/** A set, a delete, a patch or an increment. See `PutOp`, `PatchOp` and `IncrementOp`. */
 export type TransactionOp = (
   | { readonly key: string; readonly value: string | null; readonly tags?: readonly string[] }
-  | { readonly key: string; readonly increment: number }
+  | Pick<PatchOp, 'key' | 'patch' | 'maxBytes'>
+  | ({ readonly key: string; readonly increment: number } & Bounds)
 ) & {
   readonly expiresAt?: number;
   /** The TTL from which `expiresAt` was computed. Unlike `expiresAt`, it is the same in a retry. */
@@ -45,8 +47,18 @@ export interface TransactionPlan {
 export type TransactionOutcome =
   { readonly rows: readonly OpResultRow[] } | { readonly failed: readonly number[] };
 
-/** The result of evaluating checks and ops. `invalid` is the message of a `VALUE_INVALID` error. */
-export type TransactionVerdict = TransactionOutcome | { readonly invalid: string };
+/** The errors of an op that depend on the stored data, like a failed check. A retry must get them too. */
+export const REJECTION_CODES = ['VALUE_INVALID', 'NOT_FOUND', 'OUT_OF_BOUNDS'] as const;
+
+export interface RejectedOp {
+  /** The message of the error. */
+  readonly invalid: string;
+  /** Its other fields. Protocol 18 lacks them, and has only `VALUE_INVALID`. */
+  readonly error?: Pick<ErrorBody, 'code' | 'hint' | 'details'>;
+}
+
+/** The result of evaluating checks and ops. */
+export type TransactionVerdict = TransactionOutcome | RejectedOp;
 
 /** Identifies one attempt to commit across buckets. */
 export interface TransactionHeader {

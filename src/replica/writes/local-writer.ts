@@ -9,7 +9,7 @@ import { checkPrecondition, type LocalOp, toTextOp } from '../../model/write-op.
 import { type Entry, sealEntry } from '../../model/entry.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.ts';
-import { createNothingToPatchError } from '../../model/patch.ts';
+import { checkPatchTarget } from '../../model/patch.ts';
 import { createNotServingError } from '../../model/placement/not-serving-error.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import { filterVisible, findLastExpiry, withLiveHosts } from '../../model/ttl.ts';
@@ -286,7 +286,7 @@ export class LocalWriter {
   #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     const visible = this.#filterVisible(turn, cell);
     if ('ifVersion' in op) checkPrecondition(visible, op);
-    if ('patch' in op && visible.length === 0) throw createNothingToPatchError(op.key);
+    if ('patch' in op) checkPatchTarget(visible, op);
     let content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
     if (content && 'load' in op) {
       checkLoad(bucket, op.key, cell, op.load);

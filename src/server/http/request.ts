@@ -1,8 +1,9 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
-import { getPropertyText, splitJson } from '../../model/base/json-text.ts';
+import { splitJson } from '../../model/base/json-text.ts';
 import { MAX_LIST, MAX_TTL_MS } from '../../contract/limits.ts';
 import type { OperationSpec } from '../../contract/operation.ts';
+import { keepValueText } from '../../contract/patch-fields.ts';
 import { getBucket, type OptionName, type Options } from '../../contract/shared-options.ts';
 import {
   allowsType,
@@ -277,11 +278,7 @@ function parseChanges(text: string): unknown {
   // The operation rejects these.
   if (!Array.isArray(changes) || changes.length > MAX_LIST) return changes;
   const texts = splitJson(text);
-  return changes.map((change: unknown, i) => {
-    const hasValue = typeof change === 'object' && change !== null && 'value' in change;
-    if (!hasValue) return change;
-    return { ...change, value: getPropertyText(texts[i] ?? '', 'value') };
-  });
+  return changes.map((change: unknown, i) => keepValueText(change, texts[i] ?? ''));
 }
 
 /**

@@ -77,17 +77,17 @@ function listPermissions(request: AccessRequest): Permission[] {
 }
 
 /**
- * Returns the permissions for one item of a transaction. A check needs only `read`. An increment needs `read`
- * too, because its result reveals the value.
+ * Returns the permissions for one item of a transaction. A check needs only `read`. An increment or a patch needs
+ * `read` too, because its outcome reveals stored data.
  */
 function transactionPermissions(item: unknown, options: Options): Permission[] {
   const fields = (item ?? {}) as Readonly<Record<string, unknown>>;
-  const { bucket = getBucket(options), key, version, incr } = fields;
+  const { bucket = getBucket(options), key, version, incr, patch } = fields;
   const bucketName = typeof bucket === 'string' ? bucket : EVERYWHERE;
   const read: Permission = ['read', bucketName, toKeys(key)];
   const write: Permission = ['write', bucketName, toKeys(key)];
   if (version !== undefined) return [read];
-  if (incr !== undefined) return [write, read];
+  if (incr !== undefined || patch !== undefined) return [write, read];
   return [write];
 }
 

@@ -17,6 +17,14 @@ import { pickOptions } from '../../contract/shared-options.ts';
 import type { RawOption } from '../../contract/value-codec.ts';
 import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.ts';
 import { invalidArgument } from '../../model/base/errors.ts';
+import type { Engine } from '../../runtime/engine.ts';
+import { parseBounds } from '../kv/writes/bounds.ts';
+import {
+  buildPatch,
+  FIELDS as PATCH_FIELDS,
+  REMOVE_OPTION,
+  requirePatchSupport,
+} from '../kv/writes/patch-arguments.ts';
 
 /** A validated check or write. `bucket` is the user's name. */
 export type ParsedItem = (VersionCheck | TransactionOp) & { readonly bucket: string | undefined };
@@ -28,27 +36,33 @@ const FIELDS = {
   ),
   deleted: flagOption('set to true to delete the key'),
   incr: defineOption('adds this integer to a counter', () => z.int()),
-  ...pickOptions('ttlMs', 'expiresAt', 'tags'),
+  remove: REMOVE_OPTION,
+  ...pickOptions('ttlMs', 'expiresAt', 'tags', 'min', 'max', 'clamp'),
 };
 
 /** An item has exactly one of these fields. Each is listed with the optional fields that it allows. */
 const KINDS: Readonly<Record<string, readonly string[]>> = {
   version: ['bucket'],
   value: ['bucket', 'ttlMs', 'expiresAt', 'tags'],
+  patch: ['bucket', 'remove'],
   deleted: ['bucket'],
-  incr: ['bucket', 'ttlMs', 'expiresAt'],
+  incr: ['bucket', 'ttlMs', 'expiresAt', 'min', 'max', 'clamp'],
 };
 
 export const ITEMS: Argument<ParsedItem[]> = {
   name: '[{ bucket, key, version or value }, ...]',
-  description: `at most ${MAX_LIST} checks and writes. Each has a \`key\`, and one of \`version\`, \`value\`, \`deleted\` and \`incr\`. All checks see the state before the writes`,
+  description: `at most ${MAX_LIST} checks and writes. Each has a \`key\`, and one of \`version\`, \`value\`, \`patch\`, \`deleted\` and \`incr\`. All checks see the state before the writes`,
   example: [
     { key: 'frozen', version: null },
     { key: 'alice', incr: -50 },
     { key: 'bob', incr: 50 },
   ],
   schema: () => {
-    const item: Record<string, z.ZodType> = { key: KEY.schema(), value: VALUE.schema().optional() };
+    const item: Record<string, z.ZodType> = {
+      key: KEY.schema(),
+      value: VALUE.schema().optional(),
+      patch: PATCH_FIELDS.schema().optional().describe(PATCH_FIELDS.description),
+    };
     for (const [name, { schema, description }] of Object.entries(FIELDS)) {
       item[name] = schema().optional().describe(description);
     }
@@ -61,6 +75,15 @@ export const ITEMS: Argument<ParsedItem[]> = {
     ),
 };
 
+/** @throws `INVALID_STATE` if a peer of the cluster would mishandle one of the items */
+export function requireItemSupport(engine: Engine, items: readonly ParsedItem[]): void {
+  for (const item of items) {
+    if ('patch' in item) requirePatchSupport(engine);
+    const isBounded = 'min' in item || 'max' in item;
+    if (isBounded) engine.inspector.requireUpgradedCluster('a bound in a transaction');
+  }
+}
+
 function parseItem(input: unknown, context: ParseContext, options: RawOption): ParsedItem {
   const item = typeof input === 'object' && input !== null ? input : {};
   const { key, ...fields } = item as Record<string, unknown>;
@@ -68,7 +91,7 @@ function parseItem(input: unknown, context: ParseContext, options: RawOption): P
   const kind = names.find((name) => Object.hasOwn(KINDS, name));
   if (kind === undefined || fields['deleted'] === false) {
     throw invalidArgument(
-      'expected one of the fields "version", "value", "deleted": true or "incr"',
+      'expected one of the fields "version", "value", "patch", "deleted": true or "incr"',
       'to check that a key is absent, pass null as the version',
     );
   }
@@ -77,9 +100,10 @@ function parseItem(input: unknown, context: ParseContext, options: RawOption): P
     if (!isAllowed) {
       throw invalidArgument(`the field ${quote(name)} is not valid together with "${kind}"`);
     }
-    if (name !== 'value') checkOption(FIELDS, name, fields[name]);
+    if (name !== 'value' && name !== 'patch') checkOption(FIELDS, name, fields[name]);
   }
-  const { bucket, version, incr, ttlMs, expiresAt, tags } = fields as InferOptions<typeof FIELDS>;
+  const checked = fields as InferOptions<typeof FIELDS>;
+  const { bucket, version, incr, remove, ttlMs, expiresAt, tags } = checked;
   if (typeof version === 'string' && !isDot(version)) {
     throw invalidArgument(
       `"version" must be the version of a write or null, not ${quote(version)}`,
@@ -89,7 +113,13 @@ function parseItem(input: unknown, context: ParseContext, options: RawOption): P
   const checkedKey = KEY.parse(key, context, options);
   if (version !== undefined) return { bucket, key: checkedKey, version };
   if (kind === 'deleted') return { bucket, key: checkedKey, value: null };
+  if (kind === 'patch') {
+    const text = PATCH_FIELDS.parse(fields['patch'], context, options);
+    return { bucket, ...buildPatch(checkedKey, text, remove, context) };
+  }
   const change =
-    incr === undefined ? { value: VALUE.parse(fields['value'], context, options) } : { increment: incr };
+    incr === undefined
+      ? { value: VALUE.parse(fields['value'], context, options) }
+      : { increment: incr, ...parseBounds(checked) };
   return { bucket, key: checkedKey, ...change, ...parseWriteOptions({ ttlMs, expiresAt, tags }) };
 }

@@ -5,7 +5,7 @@ import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
 import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
 import { commitTransaction } from './commit-transaction.ts';
-import { ITEMS } from './items.ts';
+import { ITEMS, requireItemSupport } from './items.ts';
 import type { StepService } from './send-step.ts';
 import { TransactionRecovery } from './transaction-recovery.ts';
 
@@ -35,7 +35,10 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/txn' },
     uses: ['consensus', 'engine', 'faultInjector', 'kv', 'placement', 'sessions'],
     // It must start synchronously, so that a caller's next write cannot overtake its transaction.
-    handler: (caller, [items], options) => commitTransaction(caller, items, options),
+    handler: (caller, [items], options) => {
+      requireItemSupport(caller.services.engine, items);
+      return commitTransaction(caller, items, options);
+    },
   }),
 ];
 

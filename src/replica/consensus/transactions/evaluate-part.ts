@@ -1,7 +1,11 @@
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { Entry } from '../../../model/entry.ts';
 import { FIRST_USER_KEY } from '../../../model/policies/leader.ts';
-import type { TransactionPart, TransactionVerdict } from '../../../model/transactions/transaction-types.ts';
+import {
+  REJECTION_CODES,
+  type TransactionPart,
+  type TransactionVerdict,
+} from '../../../model/transactions/transaction-types.ts';
 import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.ts';
 import { dotToText } from '../../../model/vector/dot.ts';
 import type { Turn } from '../../core/turn.ts';
@@ -44,10 +48,9 @@ export function evaluatePart(
     const rows = buildRows(lastIndex);
     return { verdict: { rows }, entries, expiring };
   } catch (error) {
-    // This error depends on the stored data, like a failed check, so a retry must get it too.
-    if (error instanceof RumeurError && error.code === 'VALUE_INVALID') {
-      return { verdict: { invalid: error.message }, entries: [], expiring };
-    }
-    throw error;
+    const isRejection = error instanceof RumeurError && REJECTION_CODES.some((code) => code === error.code);
+    if (!isRejection) throw error;
+    const { message, ...fields } = error.toBody();
+    return { verdict: { invalid: message, error: fields }, entries: [], expiring };
   }
 }
