@@ -3,7 +3,7 @@ import type { OperationTraits } from '../../contract/operations/operation-table.
 import { getBucket, type Options } from '../../contract/shared-options.ts';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import type { ConsensusService } from './consensus-service.ts';
+import type { Engine } from '../../runtime/engine.ts';
 
 const STALE_HINT =
   "To read this peer's own copy, which may be out of date, pass `consistency: 'stale'` or `--consistency stale`";
@@ -14,17 +14,13 @@ const NO_MAJORITY_CODES: readonly ErrorCode[] = ['NOT_LEADER', 'TIMEOUT'];
  * @param traits those of a read that takes the option `consistency`
  * @param options `bucket` must be a stored name
  */
-export function isLinearizableByDefault(
-  traits: OperationTraits,
-  options: Options,
-  consensus: ConsensusService,
-): boolean {
+export function isLinearizableByDefault(traits: OperationTraits, options: Options, engine: Engine): boolean {
   if (options.consistency !== undefined) return false;
   // `explain` describes the copy of one peer.
   if (traits.subject === 'admin') return false;
   // A cache or a connector reads at the position of its feed.
   if (options.since !== undefined) return false;
-  return consensus.buckets.has(getBucket(options));
+  return engine.findBucket(getBucket(options))?.policy.usesConsensus === true;
 }
 
 /** Runs a read for which `isLinearizableByDefault` is true. Without a majority, its error names the alternative. */
