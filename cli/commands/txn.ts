@@ -10,13 +10,13 @@ import { keepValueText } from '../../src/contract/patch-fields.ts';
 export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'a JSON array of checks and writes, as for POST /txn; - reads it from stdin']],
-    options: COMMIT_FLAGS.filter(([flags]) => flags.startsWith('--idempotency-key')),
+    options: COMMIT_FLAGS,
     details: `Each item has a "key", an optional "bucket", and one more field: "version" checks the key (null
       means absent), "value" sets it, "patch" sets some of its fields, "deleted": true deletes it, and "incr"
       adds to it. "remove", "min", "max" and "clamp" work as in the commands patch and incr. A transfer is
-      [{"bucket":"eu","key":"alice","incr":-5,"min":0}, {"bucket":"us","key":"bob","incr":5}]. The buckets must be
-      leader buckets. Prints OK once all writes have committed. If checks fail, the command writes nothing,
-      lists their keys and exits with code 4.`,
+      [{"bucket":"eu","key":"alice","incr":-5,"min":0}, {"bucket":"us","key":"bob","incr":5}]. The buckets must
+      all have a leader, or else be gossip buckets that the peer holds, which take no checks. Prints OK once all writes
+      have committed. If checks fail, the command writes nothing, lists their keys and exits with code 4.`,
     examples: ['leader1 txn transfer.json', 'leader1 txn transfer.json --idempotency-key transfer-17'],
   },
 

@@ -61,6 +61,9 @@ export type ReplayCondition = 'leader' | 'own-copy';
 /** The `details` of the error for an attempt that did not meet its `ReplayCondition`, and had no effect. */
 export const CONDITION_NOT_MET = { reason: 'replay-condition' } as const;
 
+/** The `details` of the error for a call that needs a copy which this peer is not meant to have. */
+export const NOT_HELD = { reason: 'not-held' } as const;
+
 /** The `details` of an error for a request that was late, or that reached a peer that is stopping or catching up. */
 export const NOT_STARTED = { started: false } as const;
 

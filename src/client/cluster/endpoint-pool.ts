@@ -44,7 +44,7 @@ import {
   SUSPECT_AFTER_MS,
   TICK_MS,
 } from './health.ts';
-import { isOnlyHolder, listHolders } from './holders.ts';
+import { isOnlyHolder, listCommonHolders, listHolders } from './holders.ts';
 import type { ClusterSettings, EndpointInfo } from './options.ts';
 import { SingleConnection } from './single-connection.ts';
 import {
@@ -235,7 +235,8 @@ export class EndpointPool {
       return this.#available.find((endpoint) => !tried?.has(endpoint)) ?? this.#available[0];
     }
     const leaderId = target === 'leader' ? this.#findLeader(route)?.id : undefined;
-    const holders = listHolders(this.#available, route);
+    const isTransaction = route.traits.subject === 'transaction';
+    const holders = (isTransaction ? listCommonHolders : listHolders)(this.#available, route);
     if (typeof leaderId !== 'string') {
       const preferredHasData = preferred && (holders.length === 0 || holders.includes(preferred));
       if (preferredHasData && !tried && acceptsCalls(preferred)) return preferred;

@@ -1,4 +1,5 @@
 /** Finds the endpoints that serve a placed bucket. This module has no I/O, timers or clock. */
+import { isTag } from '../../contract/operations/call-keys.ts';
 import type { PeerReport } from '../../contract/types/peer-report.ts';
 import { findShard } from '../../model/base/find-shard.ts';
 import type { CallRoute } from './call-route.ts';
@@ -35,6 +36,24 @@ export function listHolders<E extends ReportingEndpoint>(
     shard ??= findShard(key.slice(bucket.length + 1), shards.length);
     return shards[shard] === '1';
   });
+}
+
+/**
+ * Lists the endpoints that serve every placed key of a transaction, as one in gossip buckets requires. If there is
+ * none, it lists the holders of the first key.
+ */
+export function listCommonHolders<E extends ReportingEndpoint>(
+  endpoints: readonly E[],
+  route: CallRoute,
+): E[] {
+  let common = [...endpoints];
+  for (const key of route.keys) {
+    if (isTag(key)) continue;
+    const holders = listHolders(endpoints, { bucket: key.slice(0, key.indexOf(' ')), keys: [key] });
+    if (holders.length > 0) common = common.filter((endpoint) => holders.includes(endpoint));
+  }
+  const isNarrowed = common.length > 0 && common.length < endpoints.length;
+  return isNarrowed ? common : listHolders(endpoints, route);
 }
 
 /** Whether `endpoint` serves a bucket that none of the `others` serves. */

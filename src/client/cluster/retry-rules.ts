@@ -1,6 +1,6 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
 import { isQuorum } from '../../model/base/acks.ts';
-import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.ts';
+import { CONDITION_NOT_MET, NOT_HELD, NOT_STARTED } from '../../contract/client-handshake.ts';
 import { needsVoters } from '../../plumbing/async/retry.ts';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.ts';
 import { isUnanswered } from '../connection.ts';
@@ -56,7 +56,7 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   const { isWrite, isLong, effect } = route.traits;
   if (isNotStarted(error)) return code === 'CATCHING_UP' ? 'wait' : 'retry';
   if (code === 'SESSION_BEHIND') return 'wait';
-  if (needsVoters(error)) return 'elsewhere';
+  if (needsVoters(error) || error.details?.['reason'] === NOT_HELD.reason) return 'elsewhere';
   // The caller repeats a lock request, with the waiting time that remains.
   if (code === 'NOT_LEADER' && route.traits.isBlocking) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that

@@ -1,7 +1,7 @@
 import type { OperationName } from '../../contract/operations/operation-map.ts';
 import { listKeys, namesKeys, OPERATION_TABLE } from '../../contract/operations/operation-table.ts';
 import { findShard } from '../../model/base/find-shard.ts';
-import { getBucketOption } from '../../contract/operations/call-keys.ts';
+import { getBucketOption, getTextOption } from '../../contract/operations/call-keys.ts';
 import type { SessionRow } from '../../model/base/session-token.ts';
 
 /** A call whose arguments and options have not been validated yet. */
@@ -16,14 +16,32 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   // A release waits until the next holder can read the writes of every bucket.
   if (name === 'unlock') return [...rows];
   const traits = OPERATION_TABLE[name];
-  // The items of a transaction name their own buckets, none of which is sharded.
-  if (traits.subject === 'transaction') return [...rows].filter(({ shards }) => !shards);
+  const bucket = getBucketOption(options);
+  if (traits.subject !== 'transaction') {
+    return selectBucketRows([...rows], bucket, namesKeys(traits) ? args : undefined);
+  }
+  // Each item of a transaction may name its own bucket.
+  const items: unknown[] = Array.isArray(args[0]) ? args[0] : [];
+  const byBucket = Map.groupBy(items, (item) => getTextOption(item, 'bucket') ?? bucket);
+  const allRows = [...rows];
+  const selected = [...byBucket].flatMap(([itemBucket, group]) =>
+    selectBucketRows(allRows, itemBucket, [group]),
+  );
+  return [...new Set(selected)];
+}
+
+/** @param args the arguments, if the first one names all keys of the call */
+function selectBucketRows(
+  rows: readonly SessionRow[],
+  name: string,
+  args?: readonly unknown[],
+): SessionRow[] {
   // A qualified name has the form `<name>@<id>`.
-  const [bucket] = getBucketOption(options).split('@');
+  const [bucket] = name.split('@');
   const prefix = `${bucket}@`;
-  const selected = [...rows].filter((row) => row.bucket === bucket || row.bucket.startsWith(prefix));
+  const selected = rows.filter((row) => row.bucket === bucket || row.bucket.startsWith(prefix));
   const shards = selected.find((row) => row.shards)?.shards;
-  if (!shards || !namesKeys(traits)) return selected;
+  if (!shards || !args) return selected;
   const usedShards = new Set(listKeys(args).map((key) => findShard(key, shards)));
   return selected.filter((row) => {
     // Such a row belongs to another definition of the bucket.

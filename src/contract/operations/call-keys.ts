@@ -71,5 +71,6 @@ export function listReadOnlyKeys(
   return keys.filter((key) => isTag(key) || writtenKeys?.has(key) === false);
 }
 
-const isTag = (key: string): boolean => key[key.indexOf(' ') + 1] === TAG_MARK;
+/** Whether an item of `listCallKeys` stands for a tag. */
+export const isTag = (key: string): boolean => key[key.indexOf(' ') + 1] === TAG_MARK;
 const isCheck = (item: unknown): boolean => isRecord(item) && item['version'] !== undefined;

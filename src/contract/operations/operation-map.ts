@@ -140,11 +140,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
   sismember: Call<[key: string, member: string], Shared<'bucket' | 'consistency'>, boolean>;
   scard: Call<[key: string], Shared<'bucket' | 'consistency'>, { count: number }>;
-  txn: Call<
-    [items: readonly TransactionItem[]],
-    Shared<'bucket' | 'raw' | 'idempotencyKey' | 'timeoutMs'>,
-    TransactionResult
-  >;
+  txn: Call<[items: readonly TransactionItem[]], CommitOptions & Shared<'raw'>, TransactionResult>;
   lostKeys: Call<[], NoOptions, string[]>;
 
   // Ranges

@@ -5,13 +5,14 @@ import type {
   BoundOptions,
   BucketOption,
   CommitOptions,
+  ConditionOption,
   Json,
   PatchOptions,
   WriteOptions,
 } from './options.ts';
 import type { TransactionResult } from './transactions.ts';
 
-/** Selects the bucket of one key in a transaction. It must be a leader bucket. */
+/** Selects the bucket of one key in a transaction. */
 export type TransactionKeyOptions = Pick<BucketOption, 'bucket'>;
 
 /** The options of a `set` in a transaction. */
@@ -22,11 +23,11 @@ export type TransactionPatchOptions = Pick<PatchOptions, 'bucket' | 'remove'>;
 
 /**
  * Collects checks and writes, which `commit` applies all together or not at all. It may have up to 1,000 of
- * them, in up to 16 leader buckets. Every check sees the state before the writes. After `commit`, every
- * method fails with `INVALID_STATE`.
+ * them, either in up to 16 leader buckets, or in gossip buckets that one peer holds. Every check sees the state
+ * before the writes. After `commit`, every method fails with `INVALID_STATE`.
  */
 export interface AtomicOperation {
-  /** Requires that a key has this version, as returned by `entry`. `null` requires that the key is absent. */
+  /** In a leader bucket, requires that a key has this version from `entry`, or is absent if it is `null`. */
   check(key: string, version: string | null, options?: TransactionKeyOptions): this;
   /** Writes a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): this;
@@ -48,10 +49,11 @@ export interface AtomicOperation {
    * Commits the transaction. If checks fail, it writes nothing and resolves with their keys.
    * @throws `KEY_LOCKED`, `TRANSACTION_ABORTED` (nothing was written: try again); `OUTCOME_UNKNOWN` (build
    *   the same transaction again, and commit it with the same `idempotencyKey`); `UNSUPPORTED_BY_POLICY` for
-   *   a gossip bucket; `TOO_LARGE` above 16 buckets or 1,000 checks and writes;
+   *   a mix of leader and gossip buckets, a check in a gossip bucket, or a bucket of sets; `BUCKET_UNAVAILABLE` if
+   *   the peer does not hold a gossip bucket; `TOO_LARGE` above 16 leader buckets or 1,000 checks and writes;
    *   the errors of `set`, `patch` and `incr`
    */
-  commit(options?: AbortOption & Omit<CommitOptions, 'acks'>): Promise<TransactionResult>;
+  commit(options?: AbortOption & CommitOptions & ConditionOption): Promise<TransactionResult>;
 }
 
 /**

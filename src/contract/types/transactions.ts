@@ -1,5 +1,5 @@
 /* The request and the reply of the operation `txn`. */
-import type { BoundOptions } from './options.ts';
+import type { BoundOptions, SetResult } from './options.ts';
 
 /** The expiry of a value that a transaction writes. */
 export interface ItemExpiry {
@@ -19,12 +19,12 @@ export type TransactionItem = { readonly bucket?: string | undefined; readonly k
 );
 
 /** The result of one write of a committed transaction. */
-export interface TransactionWriteResult {
+export interface TransactionWriteResult extends Pick<SetResult, 'ackedBy'> {
   /** Whether the key had a value before this write. */
   readonly found: boolean;
   /** The new value of a counter. */
   readonly value?: number;
-  /** The version of the write. Like `timestamp`, it is absent if the transaction spans several buckets. */
+  /** The version of the write. Like `timestamp`, it is absent if the transaction spans several leader buckets. */
   readonly version?: string;
   readonly timestamp?: string;
 }

@@ -24,6 +24,7 @@ import { DeciderTransport } from './decider-operations.ts';
 import { DeciderRole } from './decider-role.ts';
 import { DeciderRoutes, type RouteDependencies } from './decider-routes.ts';
 import { DecisionQueue } from './decision-queue.ts';
+import { runWithRoles } from './run-with-roles.ts';
 
 /** The total size of the conditional writes that wait for their decider. */
 const MAX_UNDECIDED_BYTES = 32 * 2 ** 20;
@@ -102,6 +103,13 @@ export class DeciderService implements Decider, EngineListener {
     // The writes have run, so a copy that has failed or moved since must not turn them into a refusal.
     const outputs = await copy.listInputs(writes).catch(() => new VersionVector());
     return { outcomes, outputs };
+  }
+
+  decideHere<R>(names: readonly BucketName[], deadline: number, write: () => Promise<R>): Promise<R> {
+    const buckets = names.toSorted().map((name) => this.#getBucket(name));
+    for (const { routes } of buckets) routes.refresh();
+    const roles = buckets.map(({ role }) => role);
+    return runWithRoles(roles, deadline, write);
   }
 
   /** After a lag, this peer may lack writes that third peers have acknowledged. Returns whether it has them. */

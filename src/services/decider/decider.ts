@@ -53,6 +53,12 @@ export interface Decider {
    * @throws the errors of the write; `OUTCOME_UNKNOWN`; `CATCHING_UP` or `OVERLOADED` if it was not started
    */
   submit<R>(name: string, write: DecidedWrite, deadline: number): Promise<R>;
+  /**
+   * Runs a write with conditions in several buckets at this peer, which first takes the role of their deciders.
+   * @param deadline on the monotonic clock
+   * @throws the errors of `write`; `CATCHING_UP` if it was not started
+   */
+  decideHere<R>(names: readonly BucketName[], deadline: number, write: () => Promise<R>): Promise<R>;
   /** Executes the writes of another peer. @throws `BUCKET_UNAVAILABLE` before it has started any */
   decide(name: BucketName, request: DecisionRequest): Promise<Decisions>;
   /** @throws `BUCKET_UNKNOWN` unless this peer has a copy */

@@ -228,7 +228,7 @@ const createUnknownOutcomeError = (cause?: RumeurError): RumeurError =>
     cause,
   });
 
-const createUndecidedError = (): RumeurError =>
+export const createUndecidedError = (): RumeurError =>
   new RumeurError('CATCHING_UP', 'no peer could decide the condition of this write before its deadline', {
     hint: "the write was not applied. Retry, or check only this peer's copy with consistency: 'stale'",
   });

@@ -23,13 +23,16 @@ export function isConditional({ operation, args, options }: ParsedCall, engine: 
   if (policy.usesConsensus) return false;
   if (hasCondition(options)) return true;
   // A policy that combines concurrent writes loses no patch. Only a client's schema makes it depend on the others.
-  if (effect === 'patch') return !policy.aggregate || 'base' in options;
+  const mayLosePatch = !policy.aggregate;
+  if (effect === 'patch') return mayLosePatch || 'base' in options;
   const isFirstWriteWins = policy.superseder === 'older';
   if (effect === 'put') return isFirstWriteWins;
   if (effect !== 'batch') return false;
   const ops = args[0] as readonly Options[];
-  return isFirstWriteWins || ops.some(hasCondition);
+  return isFirstWriteWins || ops.some(hasCondition) || (mayLosePatch && ops.some(isPatch));
 }
+
+const isPatch = (op: object): boolean => 'patch' in op;
 
 function hasCondition({ ifVersion, min, max, idempotencyKey }: Options): boolean {
   if (ifVersion !== undefined || min !== undefined || max !== undefined) return true;

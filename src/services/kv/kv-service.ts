@@ -23,7 +23,7 @@ import type { Policy } from '../../model/policies/policy.ts';
 import { getZoneCount, type Quorum } from '../../model/quorum.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { StoredValue } from '../../model/base/stored-value.ts';
-import { type IncrementOp, type RawWriteOp, toTextOp } from '../../model/write-op.ts';
+import { type IncrementOp, type RawWriteOp, toTextOp, type WriteOp } from '../../model/write-op.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
@@ -317,6 +317,27 @@ export class KvService implements Reads, EngineListener {
         : bucketEngine.write(resolved.map(toTextOp), options);
     this.pendingValues.trackOps(name, ops, written);
     return written;
+  }
+
+  /** Writes ops of any kind to several gossip buckets at this peer, all together or not at all. */
+  commit(
+    parts: readonly { bucket: BucketName; ops: readonly WriteOp[] }[],
+  ): Promise<(readonly OpResult[])[]> {
+    const resolved = parts.map(({ bucket, ops }) => ({
+      bucket,
+      ops: ops.flatMap((op) => this.#resolveOp(bucket, op)),
+    }));
+    const written = this.#dependencies.latency.track(this.#engine.commit(resolved));
+    for (const { bucket, ops } of parts) this.pendingValues.trackOps(bucket, ops, written);
+    return written;
+  }
+
+  #resolveOp(bucket: BucketName, op: WriteOp): readonly RawWriteOp[] {
+    if ('patch' in op) requireFeature(this.#engine, bucket, 'patches', 'replace the whole value');
+    if (!('increment' in op)) return hasMetadata(op) ? this.#resolveTtls(bucket, [op]) : [op];
+    requireFeature(this.#engine, bucket, 'counters', 'set a value that is a number');
+    const expiresAt = resolveExpiry(op, this.#engine.now());
+    return [expiresAt === undefined ? op : { ...op, expiresAt }];
   }
 
   #resolveTtls(bucket: string, ops: readonly RawWriteOp[]): readonly RawWriteOp[] {

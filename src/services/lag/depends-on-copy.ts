@@ -1,6 +1,7 @@
 /** Decides which calls give a wrong result on a copy that lacks writes. */
 import { namesKeys } from '../../contract/operations/operation-table.ts';
 import { getBucket } from '../../contract/shared-options.ts';
+import type { RawWriteOp } from '../../model/write-op.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { isConditional } from '../decider/is-conditional.ts';
 import type { WaitingCall } from '../waiting-calls.ts';
@@ -30,12 +31,12 @@ export function dependsOnCopy(call: WaitingCall, engine: Engine, isStarting: boo
   // An increment returns the sum. After a lag, its wait would slow down a busy counter.
   if (traits.effect === 'increment') return isStarting;
   // Without blind writes, a removal cancels only the writes that this peer has.
-  return !policy.hasBlindWrites && removesValues(call);
-}
-
-function removesValues({ operation, args }: WaitingCall): boolean {
-  const effect = operation.traits?.effect;
-  if (effect !== 'batch') return effect === 'delete' || effect === 'removeMembers';
-  const ops = args[0] as readonly { readonly value: unknown }[];
-  return ops.some(({ value }) => value === null);
+  const isRemoval = traits.effect === 'delete' || traits.effect === 'removeMembers';
+  if (traits.effect !== 'batch') return isRemoval && !policy.hasBlindWrites;
+  // The same rules apply to the ops of a batch, or of a part of a transaction.
+  return (call.args[0] as readonly RawWriteOp[]).some((op) => {
+    if ('increment' in op) return isStarting;
+    if ('value' in op) return op.value === null && !policy.hasBlindWrites;
+    return true;
+  });
 }

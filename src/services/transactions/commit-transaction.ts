@@ -34,12 +34,19 @@ const RETRY_MS = 25;
 
 type CommitService = StepService | 'faultInjector' | 'kv' | 'placement';
 
-/** Runs an authorized transaction. Only the deletion of the decision continues after the reply. */
+/** Runs an authorized transaction in leader buckets. Only the deletion of the decision continues after the reply. */
 export function commitTransaction(
   caller: Caller<CommitService>,
   items: readonly ParsedItem[],
   options: Options,
 ): Promise<ReplyOf<'txn'>> {
+  if (options.acks !== undefined && options.acks !== 'majority' && items.length > 0) {
+    throw new RumeurError(
+      'UNSUPPORTED_BY_POLICY',
+      'a transaction in leader buckets is always acknowledged by a majority',
+      { hint: 'omit the option "acks"' },
+    );
+  }
   let plan = buildPlan(caller, items, options);
   let bytes = 0;
   for (const { key } of plan.checks) bytes += key.length;
@@ -94,24 +101,14 @@ function buildPlan(
   return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey };
 }
 
-/** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`, `FORBIDDEN` */
+/** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN` */
 function resolveBuckets(
   { services }: Caller<'engine' | 'placement'>,
   names: ReadonlySet<string>,
 ): Map<string, BucketName> {
   const { placement } = services;
   const stored = new Map<string, BucketName>();
-  for (const name of names) {
-    const { policy } = placement.resolve(name);
-    if (!policy.usesConsensus) {
-      throw new RumeurError(
-        'UNSUPPORTED_BY_POLICY',
-        `a transaction requires leader buckets, but '${name}' has the policy "${policy.name}"`,
-        { hint: 'create a bucket with `bucket create <name> --policy leader`, or write with `batch`' },
-      );
-    }
-    stored.set(name, placement.resolveOne(name));
-  }
+  for (const name of names) stored.set(name, placement.resolveOne(name));
   return stored;
 }
 

@@ -4,7 +4,10 @@ import { pickOptions } from '../../contract/shared-options.ts';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
 import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
+import { COMMIT_OPTIONS } from '../kv/writes/write-one.ts';
+import { commitInGossipBuckets } from './commit-in-gossip-buckets.ts';
 import { commitTransaction } from './commit-transaction.ts';
+import { isInGossipBuckets } from './gossip-parts.ts';
 import { ITEMS, requireItemSupport } from './items.ts';
 import type { StepService } from './send-step.ts';
 import { TransactionRecovery } from './transaction-recovery.ts';
@@ -12,17 +15,20 @@ import { TransactionRecovery } from './transaction-recovery.ts';
 export const TRANSACTION_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'txn',
-    summary: 'checks and writes keys of up to 16 leader buckets atomically; a failed check is not an error',
+    summary:
+      'writes keys of several gossip buckets, or checks and writes those of up to 16 leader buckets, atomically',
     args: [ITEMS],
-    options: pickOptions('bucket', 'raw', 'idempotencyKey', 'timeoutMs'),
-    output: ({ reply, changed }) =>
+    options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
+    output: ({ reply, changed, ackedBy }) =>
       reply(
         z.strictObject({
           ok: z.boolean().describe('whether all checks have passed, and the writes are committed'),
           results: z
-            .array(z.strictObject({ ...changed, value: z.int().exactOptional() }))
+            .array(z.strictObject({ ...changed, value: z.int().exactOptional(), ackedBy }))
             .exactOptional()
-            .describe('if `ok`: one result for each write. It has no version if several buckets take part'),
+            .describe(
+              'if `ok`: one result for each write. It has no version if several leader buckets take part',
+            ),
           failed: z
             .array(z.strictObject({ bucket: z.string(), key: z.string() }))
             .exactOptional()
@@ -31,13 +37,24 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
       ),
     access: 'write',
     resource: 'transaction',
-    policies: ['leader'],
+    policies: ['leader', 'lww', 'fww', 'siblings', 'counter'],
     http: { method: 'POST', path: '/txn' },
-    uses: ['consensus', 'engine', 'faultInjector', 'kv', 'placement', 'sessions'],
+    uses: [
+      'configuredDefaults',
+      'consensus',
+      'decider',
+      'engine',
+      'faultInjector',
+      'kv',
+      'placement',
+      'sessions',
+      'waitingCalls',
+    ],
     // It must start synchronously, so that a caller's next write cannot overtake its transaction.
     handler: (caller, [items], options) => {
       requireItemSupport(caller.services.engine, items);
-      return commitTransaction(caller, items, options);
+      const isGossip = isInGossipBuckets(caller.services.placement, items, options);
+      return (isGossip ? commitInGossipBuckets : commitTransaction)(caller, items, options);
     },
   }),
 ];

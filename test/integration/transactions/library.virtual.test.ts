@@ -154,7 +154,7 @@ describe.each<[string, () => Promise<Database>]>([
   const names = (length: number): string[] => Array.from({ length }, (_, i) => `k${i}`);
   // A transaction may have 1,000 items. `start` adds two writes, and `run` adds two checks and two writes.
   test.each<[string, string, () => Promise<unknown>]>([
-    ['a write to a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => start().set('a', 1).commit()],
+    ['a mix with a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => start().set('a', 1).commit()],
     ['a read of a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => run((tx) => tx.get('a'))],
     ['an unknown bucket', 'BUCKET_UNKNOWN', () => start().delete('a', { bucket: 'none' }).commit()],
     ['an empty key', 'KEY_INVALID', () => start().check('', null, eu).commit()],
