@@ -73,6 +73,14 @@ export const COMMANDS = {
   sadd: { group: 'keys', aliases: [], load: () => import('./commands/sadd.ts') },
   srem: { group: 'keys', aliases: [], load: () => import('./commands/srem.ts') },
   smembers: { group: 'keys', aliases: [], load: () => import('./commands/smembers.ts') },
+  sismember: { group: 'keys', aliases: [], load: () => import('./commands/sismember.ts') },
+  scard: { group: 'keys', aliases: [], load: () => import('./commands/scard.ts') },
+  count: {
+    group: 'keys',
+    aliases: [],
+    shortSummary: 'counts the keys with a prefix or a tag',
+    load: () => import('./commands/count.ts'),
+  },
   keys: { group: 'keys', aliases: ['ls'], load: () => import('./commands/keys.ts') },
   buckets: {
     group: 'keys',

@@ -113,6 +113,8 @@ export const CONSISTENCY = ['--consistency <level>'] as const;
 
 export const LIMIT_FLAG = ['--limit <count>', 'print at most this many (default: all)'] as const;
 
+export const TAG_FLAG = ['--tag <tag>', 'only values that were written with this tag'] as const;
+
 /** Returns `--limit`, or `Infinity` without it. @throws RumeurError `ARGUMENT_INVALID` */
 export function parseLimitOption(command: string, context: CommandContext): number {
   const text = getTextOption(context, 'limit');

@@ -16,6 +16,7 @@ const FOR_REDIS_COMMAND = new Map<string, CommandName>([
   ['info', 'status'],
   ['ping', 'status'],
   ['scan', 'keys'],
+  ['dbsize', 'count'],
 ]);
 
 const sortLetters = (word: string): string => word.split('').sort().join('');

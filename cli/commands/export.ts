@@ -11,7 +11,9 @@ import { catchUpWithLeader } from '../import-export/catch-up-with-leader.ts';
 import {
   type BucketSummaries,
   canListAllBuckets,
+  isBucketPattern,
   listBuckets,
+  matchBuckets,
   requireBucket,
 } from '../import-export/list-buckets.ts';
 import {
@@ -38,16 +40,18 @@ export const command: CommandModule = {
     ],
     choices: { '--format': FORMATS },
     details: `Exports all buckets except the state of connectors, or
-      only the one given by --bucket. NDJSON has a header with the buckets and
+      only those given by --bucket: a name, or a pattern in which * matches any characters. NDJSON has a header with the buckets and
       their policies, then one {"key":...,"value":...} per line with its bucket, expiry and tags. A trailer
       lets import detect truncation. JSON is one object that maps keys to values. With --key, the
-      file has only the records, as import --key reads them. JSON files and files written with --key hold one bucket and no
-      metadata, and the command warns about anything left out. An existing file is replaced only after the
+      file has only the records, as import --key reads them. With a pattern, the extra field rumeurBucket
+      names the bucket of each. JSON files and files written with --key have no metadata, and the command
+      warns about anything left out. An existing file is replaced only after the
       export succeeds. The export is not a snapshot: each key has the value it had when it was read.`,
     examples: [
       'config1 export backup.ndjson',
       'config1 export data.json --bucket default',
       'config1 export cities.csv --key id --prefix city:',
+      "config1 export orders.csv --key id --bucket 'def*'",
       'config1 export - | grep city',
     ],
   },
@@ -58,8 +62,14 @@ export const command: CommandModule = {
     const format = detectFormat(file, getTextOption(context, 'format'));
     const keyField = getKeyField(context, format);
     const hasMetadata = format === 'ndjson' && !keyField;
-    const client = await cliSession.connect();
     const { bucket: requestedBucket, consistency } = cliSession.options;
+    const namesBuckets = isBucketPattern(requestedBucket);
+    if (namesBuckets && !hasMetadata && !keyField) {
+      throw new RumeurError('ARGUMENT_INVALID', 'a JSON object cannot name the bucket of each key', {
+        hint: 'for a pattern of buckets, export to an .ndjson file, or add --key <field>',
+      });
+    }
+    const client = await cliSession.connect();
     const buckets = await selectBuckets(client, requestedBucket, hasMetadata);
     if ([...buckets.values()].some(({ notReady }) => notReady)) {
       printDiagnostic(
@@ -75,7 +85,9 @@ export const command: CommandModule = {
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
     const warn = (text: string): void => progress.log(formatLossWarning(text));
-    const formatter = keyField ? createRecordFormatter({ format, keyField, warn }) : OBJECT_FORMATTER;
+    const formatter = keyField
+      ? createRecordFormatter({ format, keyField, namesBuckets, warn })
+      : OBJECT_FORMATTER;
     const pages = hasMetadata
       ? readNdjsonPages(client, selection)
       : readValuePages(client, selection, formatter, warn);
@@ -128,6 +140,9 @@ async function selectBuckets(
   hasMetadata: boolean,
 ): Promise<BucketSummaries> {
   const buckets = await listBuckets(client);
+  if (requestedBucket && isBucketPattern(requestedBucket)) {
+    return selectByPattern(client, buckets, requestedBucket);
+  }
   if (requestedBucket === undefined && !(await canListAllBuckets(client))) {
     throw new RumeurError(
       'FORBIDDEN',
@@ -152,6 +167,20 @@ async function selectBuckets(
     );
   }
   return new Map([[name, bucket]]);
+}
+
+async function selectByPattern(
+  client: Connection,
+  buckets: BucketSummaries,
+  pattern: string,
+): Promise<BucketSummaries> {
+  const matches = matchBuckets(buckets, pattern);
+  if (!(await canListAllBuckets(client))) {
+    printDiagnostic(
+      `warning: ${JSON.stringify(pattern)} selects only the buckets that the token has a grant for`,
+    );
+  }
+  return matches;
 }
 
 type Write = (text: string) => Promise<void>;

@@ -73,6 +73,7 @@ export const command: CommandModule = {
       A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
       Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
       to values. Each record goes to the bucket that it was exported from, unless --bucket names another.
+      With --key, the field rumeurBucket names that bucket, and is not stored.
       Nothing is written if an export is truncated, or if one of its buckets is missing at the peer or has a
       different policy. Invalid records are reported with their line and key, and skipped. If a key occurs
       twice, the last record wins. The command reports such duplicates in CSV, in JSON, and with --key. The
@@ -372,7 +373,7 @@ class Import {
       this.#report(progress, line, routed.problem);
       return undefined;
     }
-    this.#duplicateKeys?.add(line.key, line.number);
+    this.#duplicateKeys?.add(line.key, line.number, routed.bucket);
     return routed;
   }
 

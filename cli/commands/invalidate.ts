@@ -1,10 +1,10 @@
 import { BULK_DELETE_OPTIONS, runBulkDelete } from '../command-helpers/bulk-delete.ts';
-import { getTextOption, type CommandModule } from '../command.ts';
+import { getTextOption, TAG_FLAG, type CommandModule } from '../command.ts';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['[pattern]', 'a key pattern; * matches any characters']],
-    options: [['--tag <tag>', 'only values that were written with this tag'], ...BULK_DELETE_OPTIONS],
+    options: [TAG_FLAG, ...BULK_DELETE_OPTIONS],
     details: `Deletes the matching values at every peer, including writes that are still replicating. Prints
       how many values this peer had.`,
     examples: ['config1 invalidate "user:*:page"', 'config1 invalidate --tag user:7 --bucket cache'],

@@ -1,14 +1,21 @@
-import { CONSISTENCY, LIMIT_FLAG, parseLimitOption, type CommandModule } from '../command.ts';
+import {
+  CONSISTENCY,
+  getTextOption,
+  LIMIT_FLAG,
+  parseLimitOption,
+  TAG_FLAG,
+  type CommandModule,
+} from '../command.ts';
 import { printNames, warnIfPattern } from '../output.ts';
 import { listFirstNames } from '../list-pages.ts';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys with this prefix']],
-    options: [LIMIT_FLAG, CONSISTENCY],
+    options: [TAG_FLAG, LIMIT_FLAG, CONSISTENCY],
     details: `Prints the matching keys, one per line, in byte order. A key that contains a control character,
       such as a line break, is printed as a JSON string. With --json, prints one JSON array.`,
-    examples: ['config1 keys', 'config1 keys user: --limit 10', 'config1 ls --json'],
+    examples: ['config1 keys', 'config1 keys user: --limit 10', 'config1 ls --tag customer:7 --json'],
   },
 
   async run(context) {
@@ -16,7 +23,7 @@ export const command: CommandModule = {
     const [prefix] = context.arguments;
     const limit = parseLimitOption('keys', context);
     const client = await cliSession.connect();
-    const options = cliSession.eventOptions({ prefix: prefix ?? '' });
+    const options = cliSession.eventOptions({ prefix: prefix ?? '', tag: getTextOption(context, 'tag') });
     const count = await printNames(listFirstNames(client, 'keys', [], options, limit), cliSession.json);
     if (count === 0) warnIfPattern(prefix);
     return undefined;

@@ -17,6 +17,7 @@ import {
 import { NOT_UTF_8, Utf8Validator } from './encodings.ts';
 import type { KeyField } from './key-field.ts';
 import { type ParsedRecord, validateRecord } from './record-format.ts';
+import { takeBucketField } from './bucket-field.ts';
 
 /** Limits the work for an unclosed quote, because each chunk parses the unfinished row again. */
 const MAX_ROW_LENGTH = 16 * 2 ** 20;
@@ -178,7 +179,7 @@ export class CsvReader {
     for (const [i, jsonPrefix] of jsonPrefixes.entries()) {
       value += jsonPrefix + JSON.stringify(fields[i] ?? '');
     }
-    return validateRecord({ number, key, value: `${value}}` }, this.#options.limits);
+    return validateRecord({ number, ...takeBucketField(key, `${value}}`) }, this.#options.limits);
   }
 
   #findProblem(row: Row, header: Header, spansLines: boolean): string | undefined {

@@ -10,15 +10,15 @@ export interface DuplicateKey {
   readonly earlierLine: number;
 }
 
-/** Finds the keys that occur twice in a file of any size, by sorting them on disk. The caller must call `close`. */
+/** Finds the keys that occur twice for one bucket in a file of any size, by sorting them on disk. The caller must call `close`. */
 export class DuplicateKeys {
   readonly #sorter = new KeySorter();
 
   /** @throws RumeurError `DISK_FAILED` */
-  add(key: string, line: number): void {
-    // No JSON string is a prefix of another, so equal keys become neighbours. `JSON.stringify` also copies the
+  add(key: string, line: number, bucket = ''): void {
+    // No JSON array is a prefix of another, so equal keys become neighbours. `JSON.stringify` also copies the
     // key, which would otherwise keep its chunk of the input in memory.
-    this.#sorter.add(JSON.stringify(key) + String(line).padStart(LINE_DIGITS));
+    this.#sorter.add(JSON.stringify([bucket, key]) + String(line).padStart(LINE_DIGITS));
   }
 
   /** Call it once, after the last `add`. */
@@ -28,7 +28,8 @@ export class DuplicateKeys {
     for (const entry of this.#sorter.sorted()) {
       const key = entry.slice(0, -LINE_DIGITS);
       if (key === previousKey) {
-        yield { key: JSON.parse(key) as string, line: readLine(entry), earlierLine: readLine(previousEntry) };
+        const [, name] = JSON.parse(key) as [bucket: string, key: string];
+        yield { key: name, line: readLine(entry), earlierLine: readLine(previousEntry) };
       }
       previousKey = key;
       previousEntry = entry;

@@ -122,7 +122,7 @@ export interface ValueFormatter {
   /** The end of a file without values. */
   readonly emptyEnd: string;
   /** @param value JSON text */
-  format(key: string, value: string): string;
+  format(key: string, value: string, bucket: string): string;
 }
 
 /** One JSON object that maps keys to values. */
@@ -135,23 +135,20 @@ export const OBJECT_FORMATTER: ValueFormatter = {
 };
 
 /**
- * Yields the text of a file without metadata. The selection must contain a single bucket.
+ * Yields the text of a file without metadata.
  * @param warn called once for each kind of metadata that the format drops
  * @throws RumeurError `VALUE_INVALID` for a binary value, and the errors of the formatter
  */
 export async function* readValuePages(
   client: Connection,
-  { policies, prefix, readOptions }: ExportSelection,
+  selection: ExportSelection,
   formatter: ValueFormatter,
   warn: (text: string) => void,
 ): AsyncGenerator<ExportPage> {
-  const [bucket = DEFAULT_BUCKET] = policies.keys();
   const unreported = new Map(DROPPED_METADATA);
-  const options = { bucket, ...readOptions(bucket), raw: true, prefix } as const;
   let isEmpty = true;
   yield { keys: 0, text: formatter.start };
-  for await (const page of listPages(client, 'entries', [], options)) {
-    const rows = page.filter(isExported);
+  for await (const { bucket, rows } of listBucketPages(client, selection)) {
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {
       const row = rows.find((candidate) => candidate[field] !== undefined);
@@ -159,12 +156,24 @@ export async function* readValuePages(
       warn(`this format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
       unreported.delete(field);
     }
-    const texts = rows.map((row) => formatter.format(row.key, requireJson(row)));
+    const texts = rows.map((row) => formatter.format(row.key, requireJson(row), bucket));
     const separator = isEmpty ? '' : formatter.separator;
     yield { keys: rows.length, text: separator + texts.join(formatter.separator) };
     isEmpty = false;
   }
   yield { keys: 0, text: isEmpty ? formatter.emptyEnd : formatter.end };
+}
+
+async function* listBucketPages(
+  client: Connection,
+  { policies, prefix, readOptions }: ExportSelection,
+): AsyncGenerator<{ readonly bucket: string; readonly rows: readonly EntryRow[] }> {
+  for (const bucket of policies.keys()) {
+    const options = { bucket, ...readOptions(bucket), raw: true, prefix } as const;
+    for await (const page of listPages(client, 'entries', [], options)) {
+      yield { bucket, rows: page.filter(isExported) };
+    }
+  }
 }
 
 function requireJson({ key, value }: EntryRow): string {

@@ -3,6 +3,7 @@ import { compactJson, getPropertyText } from '../../src/model/base/json-text.ts'
 import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { type CommandContext, getTextOption } from '../command.ts';
+import { takeBucketField } from './bucket-field.ts';
 import { type FileFormat, isTabular } from './files.ts';
 import { type ParsedRecord, validateRecord } from './record-format.ts';
 
@@ -58,7 +59,7 @@ export function parsePlainRecord(
   JSON.parse(text);
   const value = compactJson(text);
   const key = readKey(value, field);
-  if (key !== undefined) return validateRecord({ number, key, value }, limits);
+  if (key !== undefined) return validateRecord({ number, ...takeBucketField(key, value) }, limits);
   const problem = `no string or number in the field ${JSON.stringify(field.name)} of ${shorten(value)}`;
   return { number, problem };
 }

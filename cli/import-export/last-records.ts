@@ -11,8 +11,7 @@ export class LastRecords {
 
   /** @param index the position of the record in the input. Unlike a line number, it is unique. */
   add(bucket: string, key: string, index: number): void {
-    // The name of a bucket contains no space.
-    this.#keys.add(`${bucket} ${key}`, index);
+    this.#keys.add(key, index, bucket);
     this.#lastIndex = index;
   }
 

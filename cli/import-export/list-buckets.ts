@@ -10,6 +10,7 @@ import {
   SOME_KEY,
 } from '../../src/model/security/grant.ts';
 import type { Connection } from '../../src/client/connection.ts';
+import { createBucketFilter } from '../../src/contract/wildcard-pattern.ts';
 import type { BucketListing } from '../../src/contract/operations/operation-map.ts';
 
 export type BucketSummaries = ReadonlyMap<string, BucketListing>;
@@ -34,18 +35,31 @@ export function requireBucket(buckets: BucketSummaries, name: string): BucketLis
     const definitions = qualifiedNames.map((qualified) => ({ name, id: qualified.slice(idOffset) }));
     throw createConflictError(name, definitions);
   }
+  throw createUnknownError(buckets, `unknown bucket ${JSON.stringify(name)}`);
+}
+
+function createUnknownError(buckets: BucketSummaries, message: string): RumeurError {
   if ([...buckets.values()].some(({ notReady }) => notReady)) {
-    throw new RumeurError(
-      'CATCHING_UP',
-      `the bucket ${JSON.stringify(name)} is unknown, and the peer is not ready`,
-      {
-        hint: 'retry, or use another peer',
-      },
-    );
+    return new RumeurError('CATCHING_UP', `${message}, and the peer is not ready`, {
+      hint: 'retry, or use another peer',
+    });
   }
-  throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(name)}`, {
+  return new RumeurError('BUCKET_UNKNOWN', message, {
     hint: `the available buckets are ${[...buckets.keys()].join(', ')}`,
   });
+}
+
+export const isBucketPattern = (name = ''): boolean => name.includes('*');
+
+/**
+ * Selects buckets as a connector does: `*` matches any characters, and never the state of connectors.
+ * @throws RumeurError `BUCKET_UNKNOWN` or `CATCHING_UP` if no bucket matches
+ */
+export function matchBuckets(buckets: BucketSummaries, pattern: string): BucketSummaries {
+  const isSelected = createBucketFilter(pattern);
+  const matches = [...buckets].filter(([name]) => isSelected(toUserName(name)));
+  if (matches.length > 0) return new Map(matches);
+  throw createUnknownError(buckets, `no bucket matches ${JSON.stringify(pattern)}`);
 }
 
 /**

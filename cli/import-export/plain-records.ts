@@ -2,6 +2,7 @@
 import Papa from 'papaparse';
 import { listProperties } from '../../src/model/base/json-text.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
+import { addBucketField, listBucketColumns } from './bucket-field.ts';
 import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.ts';
 import type { ValueFormatter } from './export-pages.ts';
 import { type FileFormat, isTabular } from './files.ts';
@@ -11,6 +12,8 @@ import { removeLineBreaks } from './record-format.ts';
 interface RecordFile {
   readonly format: FileFormat;
   readonly keyField: KeyField;
+  /** Whether each record has a field with its bucket. */
+  readonly namesBuckets: boolean;
   /** Called once if the format changes a value. */
   readonly warn: (text: string) => void;
 }
@@ -23,9 +26,8 @@ export function createRecordFormatter(file: RecordFile): ValueFormatter {
   const isArray = file.format === 'json';
   return {
     ...(isArray ? ARRAY_BRACKETS : NO_BRACKETS),
-    format(key, value) {
-      checkKeyField(key, value, file.keyField);
-      const line = removeLineBreaks(value);
+    format(key, value, bucket) {
+      const line = removeLineBreaks(toFileRecord(file, key, value, bucket));
       return isArray ? `\n${line}` : `${line}\n`;
     },
   };
@@ -34,7 +36,8 @@ export function createRecordFormatter(file: RecordFile): ValueFormatter {
 const formatCsvRow = (cells: readonly string[]): string => `${Papa.unparse([cells])}\n`;
 const formatTsvRow = (cells: readonly string[]): string => `${cells.map(formatTsvField).join('\t')}\n`;
 
-function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormatter {
+function createCsvFormatter(file: RecordFile): ValueFormatter {
+  const { format, keyField, namesBuckets, warn } = file;
   const formatRow = format === 'tsv' ? formatTsvRow : formatCsvRow;
   /** The first record determines the columns. */
   let columns: string[] | undefined;
@@ -56,10 +59,9 @@ function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormat
 
   return {
     ...NO_BRACKETS,
-    emptyEnd: formatRow([keyField.name]),
-    format(key, value) {
-      checkKeyField(key, value, keyField);
-      const fields = new Map(listProperties(value));
+    emptyEnd: formatRow([...listBucketColumns(namesBuckets), keyField.name]),
+    format(key, value, bucket) {
+      const fields = new Map(listProperties(toFileRecord(file, key, value, bucket)));
       checkKeyColumn(key, fields.get(keyField.name));
       const firstLine = columns ? '' : formatRow([...fields.keys()]);
       columns ??= [...fields.keys()];
@@ -71,6 +73,16 @@ function createCsvFormatter({ format, keyField, warn }: RecordFile): ValueFormat
       return firstLine + (isAmbiguous ? `${quoteAllFields(cells, header)}\n` : text);
     },
   };
+}
+
+function toFileRecord(
+  { keyField, namesBuckets }: RecordFile,
+  key: string,
+  value: string,
+  bucket: string,
+): string {
+  checkKeyField(key, value, keyField);
+  return addBucketField(key, value, namesBuckets ? bucket : undefined);
 }
 
 /** Throws `VALUE_INVALID` unless the value contains its key, because the file stores only values. */

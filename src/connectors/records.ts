@@ -2,9 +2,8 @@
 import { hash, randomUUID } from 'node:crypto';
 import { waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
-import { createMatcher } from '../contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../contract/wildcard-pattern.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
-import { CONNECTORS_BUCKET } from '../model/base/ids.ts';
 import { toUserName } from '../model/placement/stored-names.ts';
 import type {
   ConnectorTransform,
@@ -33,12 +32,6 @@ export interface SourceState extends Omit<SourceRecord, 'value'> {
 export type PreparedRecord = SinkRecord & { readonly error?: Error };
 
 export const toKeyText = ({ bucket, key }: RecordKey): string => `${bucket}/${key}`;
-
-/** The state bucket is never a source, because each checkpoint would cause another. */
-export function createBucketFilter(pattern: string): (bucket: string) => boolean {
-  const matches = createMatcher(pattern);
-  return (bucket) => bucket !== CONNECTORS_BUCKET && matches(bucket);
-}
 
 export async function listSourceBuckets(
   db: Database,

@@ -1,17 +1,12 @@
 import { waitAtMost } from '../plumbing/async/abort.ts';
+import { createBucketFilter } from '../contract/wildcard-pattern.ts';
 import { raiseFloor } from '../contract/cursor-floor.ts';
 import { formatWriteError } from '../contract/types/health.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { type ConnectorCheckpoint, formatCheckpoint, type SourcePosition } from './checkpoint.ts';
 import type { ClaimedState } from './claimed-state.ts';
 import { HeldRecords } from './record-retries.ts';
-import {
-  createBucketFilter,
-  type DeliveredCursors,
-  type PreparedRecord,
-  readStates,
-  toKeyText,
-} from './records.ts';
+import { type DeliveredCursors, type PreparedRecord, readStates, toKeyText } from './records.ts';
 import type { RecordKey, RejectedRecord } from '../contract/connectors/sink.ts';
 import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.ts';
 import type { TargetSession } from './target-session.ts';

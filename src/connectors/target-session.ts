@@ -1,14 +1,9 @@
 import { unlessAborted, waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
+import { createBucketFilter } from '../contract/wildcard-pattern.ts';
 import type { Database } from '../contract/database.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { ParsedConnector } from '../contract/connectors/definition.ts';
-import {
-  createBucketFilter,
-  type DeliveredCursors,
-  type PreparedRecord,
-  readStates,
-  type RecordBuilder,
-} from './records.ts';
+import { type DeliveredCursors, type PreparedRecord, readStates, type RecordBuilder } from './records.ts';
 import type { Sink, SinkSession } from '../contract/connectors/sink.ts';
 
 const MAX_CLOSE_MS = 5000;

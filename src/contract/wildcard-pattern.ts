@@ -1,3 +1,5 @@
+import { CONNECTORS_BUCKET } from '../model/base/ids.ts';
+
 /** Selects the values to invalidate. A value must match every field that is set. */
 export interface InvalidateFilter {
   readonly tag?: string | undefined;
@@ -31,4 +33,10 @@ export function createMatcher(pattern: string): (text: string) => boolean {
     const lastPartStart = text.length - last.length;
     return lastPartStart >= at && text.endsWith(last);
   };
+}
+
+/** No pattern selects the state of connectors. If it were a source, each checkpoint would cause another. */
+export function createBucketFilter(pattern: string): (bucket: string) => boolean {
+  const matches = createMatcher(pattern);
+  return (bucket) => bucket !== CONNECTORS_BUCKET && matches(bucket);
 }
