@@ -14,6 +14,7 @@ import {
 import { Form, VERBATIM } from './form.tsx';
 import {
   fetchTags,
+  hasMetadata,
   formatPreview,
   type KeyProps,
   type KeyState,
@@ -186,7 +187,7 @@ function MetadataFields({
           </select>
         </label>
       )}
-      {(policy === 'lww' || policy === 'leader') && (
+      {hasMetadata(policy) && (
         <label>
           <small>TTL in seconds</small>
           <input

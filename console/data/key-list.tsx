@@ -24,11 +24,12 @@ interface KeyPage {
 
 async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
   const { client, bucket, route } = routeState;
-  const { prefix, after: start, before: end, conflicts } = route.query;
+  const { prefix, tag, after: start, before: end, conflicts } = route.query;
   const address = buildKeyLink(routeState, '');
   const options = {
     bucket,
     prefix,
+    tag: tag === '' ? undefined : tag,
     conflicts: Boolean(conflicts),
     reverse: Boolean(end),
     limit: ROWS,
@@ -97,6 +98,7 @@ export function KeyList(routeState: DataRouteState): VNode {
 function explainEmptyList({ route: { query } }: DataRouteState, { before, after }: KeyPage): string {
   if (before !== undefined || after !== undefined) return 'The keys on this page no longer exist.';
   if (query['conflicts']) return 'No key has more than one value.';
+  if (query['tag']) return 'No key has this tag. The search matches only a whole tag.';
   return query['prefix']
     ? 'No key has this prefix. The search matches only the start of a key.'
     : 'This bucket is empty.';

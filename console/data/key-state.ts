@@ -22,6 +22,9 @@ export type ValueContent = ListedValue<'raw'>;
 export type KeyWrite = ExplainedValue<'raw'>;
 type Explained = ValueOf<'explain', 'raw'>;
 
+/** Whether the values of a bucket can have a TTL and tags. */
+export const hasMetadata = (policy: string): boolean => policy === 'lww' || policy === 'leader';
+
 /** A snapshot of a key. Its values and its causal context come from the same response. */
 export interface KeyState extends Explained {
   /** The key's current writes, in timestamp order. Deletes and expired values are excluded. */

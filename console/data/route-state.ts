@@ -26,10 +26,10 @@ export function buildKeyLink(
   name: string,
   change: ConsoleRoute['query'] = {},
 ): string {
-  const { prefix, after, before, conflicts } = route.query;
+  const { prefix, tag, after, before, conflicts } = route.query;
   // When no key is selected, use `conflicts=list`. With `conflicts=1`, the page would open the first
   // conflicting key again.
   const conflictView = name ? '1' : 'list';
-  const list = { prefix, after, before, conflicts: conflicts && conflictView, ...change };
+  const list = { prefix, tag, after, before, conflicts: conflicts && conflictView, ...change };
   return href(name ? ['data', bucket, name] : ['data', bucket], list);
 }

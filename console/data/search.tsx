@@ -1,22 +1,48 @@
-import type { VNode } from 'preact';
+import type { RefObject, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.tsx';
 import { usePoll } from '../base/hooks.ts';
+import { CountButton } from './count-button.tsx';
+import { hasMetadata } from './key-state.ts';
 import { VERBATIM } from './form.tsx';
 import { listPrefixes } from './pagination.ts';
 import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.ts';
 
 const PREFIXES_MS = 5_000;
 
+/**
+ * Copies a text from the URL into an input only when that text changes. The URL lags slightly behind typing, so
+ * copying on every render would overwrite what the user has just typed.
+ */
+function useQueryField(text: string): RefObject<HTMLInputElement | null> {
+  const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    if (field.current) field.current.value = text;
+  }, [text]);
+  return field;
+}
+
+function TagSearch(routeState: DataRouteState): VNode {
+  const { name, route } = routeState;
+  const field = useQueryField(route.query['tag'] ?? '');
+  const select = (tag: string): void =>
+    location.replace(buildKeyLink(routeState, name, { ...FIRST_PAGE, tag }));
+  return (
+    <input
+      ref={field}
+      type="search"
+      aria-label="Tag"
+      placeholder="With the tag…"
+      {...VERBATIM}
+      onInput={({ currentTarget }) => select(currentTarget.value)}
+    />
+  );
+}
+
 export function Search(routeState: DataRouteState): VNode {
   const { client, bucket, name, route } = routeState;
-  const { prefix = '', conflicts } = route.query;
-  const field = useRef<HTMLInputElement>(null);
-  // Copy the prefix from the URL into the input only when the prefix changes. The URL lags slightly behind
-  // typing, so copying on every render would overwrite what the user has just typed.
-  useLayoutEffect(() => {
-    if (field.current) field.current.value = prefix;
-  }, [prefix]);
+  const { prefix = '', tag = '', conflicts } = route.query;
+  const field = useQueryField(prefix);
   const { value: prefixes = [], error } = usePoll(
     async () => (conflicts ? [] : listPrefixes(client, bucket, prefix)),
     PREFIXES_MS,
@@ -35,6 +61,7 @@ export function Search(routeState: DataRouteState): VNode {
           {...VERBATIM}
           onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
         />
+        {hasMetadata(routeState.summary.policy) && <TagSearch {...routeState} />}
         <a class="btn" href={buildKeyLink(routeState, '', { new: '1' })}>
           New key
         </a>
@@ -48,6 +75,13 @@ export function Search(routeState: DataRouteState): VNode {
           </li>
         ))}
       </ul>
+      {!conflicts && (prefix || tag) && (
+        <CountButton
+          key={JSON.stringify([prefix, tag])}
+          noun="key"
+          fetchCount={() => client.call('count', [], { bucket, prefix, tag: tag || undefined })}
+        />
+      )}
       <ErrorMessage error={error} />
     </>
   );

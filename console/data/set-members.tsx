@@ -1,13 +1,41 @@
 import type { VNode } from 'preact';
-import { useRef } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.tsx';
+import { useRef, useState } from 'preact/hooks';
+import { ErrorMessage, useAction } from '../base/use-action.tsx';
 import { usePoll } from '../base/hooks.ts';
+import { CountButton } from './count-button.tsx';
 import { Form, VERBATIM } from './form.tsx';
 import { fetchNonEmptyPage } from './pagination.ts';
 import { buildKeyLink, REFRESH_INTERVAL_MS } from './route-state.ts';
 import type { KeyProps } from './key-state.ts';
 
 const PAGE_SIZE = 40;
+
+/** Answers what the first page of a set cannot: its size, and whether it has a member. */
+function LargeSetTools({ client, bucket, name }: KeyProps): VNode {
+  const [answer, setAnswer] = useState('');
+  const { error, run } = useAction();
+  const find = async (member: string): Promise<void> => {
+    const isMember = await client.call('sismember', [name, member], { bucket });
+    setAnswer(`${JSON.stringify(member)} is ${isMember ? 'a' : 'not a'} member.`);
+  };
+  return (
+    <>
+      <CountButton noun="member" fetchCount={() => client.call('scard', [name], { bucket })} />
+      <Form class="one-line" onSend={({ wanted = '' }) => run(() => find(wanted))}>
+        <input
+          name="wanted"
+          aria-label="Member to find"
+          placeholder="member to find"
+          required
+          {...VERBATIM}
+        />
+        <button class="btn">Find</button>
+      </Form>
+      <output>{answer}</output>
+      <ErrorMessage error={error} />
+    </>
+  );
+}
 
 export function SetMembers(props: KeyProps): VNode {
   const { client, bucket, name, route, isBusy, write } = props;
@@ -52,6 +80,7 @@ export function SetMembers(props: KeyProps): VNode {
           </a>
         )}
       </p>
+      {(start ?? page?.after) !== undefined && <LargeSetTools key={name} {...props} />}
       <Form
         class="one-line"
         onSend={({ member = '' }, form) =>
