@@ -9,6 +9,7 @@ import { JWT_CONFIG, JwtPeers, send, signer } from './jwt-peers.ts';
 const ALLOWED = [
   ...['get', 'entry', 'getMany', 'keys', 'entries', 'set', 'delete', 'setMany', 'batch'],
   ...['incr', 'decr', 'sadd', 'srem', 'smembers', 'lostKeys', 'whoami'],
+  ...['has', 'count', 'sismember', 'scard'],
   ...['watch', 'unwatch', 'publish', 'subscribe', 'unsubscribe'],
 ];
 const REVIEWED_OPTIONS = [
@@ -26,7 +27,7 @@ const REVIEWED_OPTIONS = [
     'expiresAt',
     'min',
   ],
-  ...['idempotencyKey', 'acks', 'timeoutMs', 'ephemeral', 'restores', 'tags', 'lease'],
+  ...['idempotencyKey', 'acks', 'timeoutMs', 'ephemeral', 'restores', 'tags', 'tag', 'lease'],
 ];
 
 describe('a JWT with grants on everything', () => {
