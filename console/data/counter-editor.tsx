@@ -23,12 +23,19 @@ export function CounterEditor({ client, bucket, name, keyState, isBusy, write }:
       <p class="soft">{subtotals.join(', ')}</p>
       <Form
         class="one-line"
-        onSend={({ event, by }) => {
+        onSend={({ event, by, bound }) => {
           const operation = event === 'decr' ? 'decr' : 'incr';
-          write(() => client.call(operation, [name, Number(by)], { bucket }));
+          const bounds = bound ? { [operation === 'decr' ? 'min' : 'max']: Number(bound) } : {};
+          write(() => client.call(operation, [name, Number(by)], { bucket, ...bounds }));
         }}
       >
         <input name="by" type="number" aria-label="Amount" defaultValue="1" min="1" required />
+        <input
+          name="bound"
+          type="number"
+          aria-label="Bound that the counter must not cross"
+          placeholder="no bound"
+        />
         <button class="btn">Increment</button>
         <button class="btn" name="event" value="decr">
           Decrement

@@ -6,6 +6,7 @@ import { usePoll, useWindowEvent } from '../base/hooks.ts';
 import { CounterEditor } from './counter-editor.tsx';
 import { DeleteDialog } from './delete-dialog.tsx';
 import { Editor } from './editor.tsx';
+import { FieldEditor, mayHaveFields } from './field-editor.tsx';
 import { Form, VERBATIM } from './form.tsx';
 import { SetMembers } from './set-members.tsx';
 import { buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.ts';
@@ -78,6 +79,7 @@ function Contents(routeState: DataRouteState): VNode {
     <>
       <ErrorMessage error={error} />
       <ValueEditor {...props} />
+      {mayHaveFields(keyState) && <FieldEditor {...props} />}
       <KeyError routeState={routeState} error={action.error} />
       {keyState.policy !== 'fww' && <DeleteDialog {...props} />}
       <KeyHistory keyState={keyState} />

@@ -37,6 +37,16 @@ export async function openLocal<T = Json>(options: LocalOptions): Promise<LocalB
   checkBrowser();
   const copy = new LocalCopy(options);
   await copy.open();
-  const { get, getSnapshot, subscribe, set, batch, dismiss, close } = copy;
-  return { get, getSnapshot, subscribe, set, delete: copy.delete, batch, dismiss, close } as LocalBucket<T>;
+  const { get, getSnapshot, subscribe, set, patch, batch, dismiss, close } = copy;
+  return {
+    get,
+    getSnapshot,
+    subscribe,
+    set,
+    patch,
+    delete: copy.delete,
+    batch,
+    dismiss,
+    close,
+  } as LocalBucket<T>;
 }

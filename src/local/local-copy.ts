@@ -4,13 +4,14 @@ import { EntryList } from './entry-list.ts';
 import { freezeDeeply } from './json.ts';
 import { acceptIfEqual } from './merge.ts';
 import { Owner } from './owner.ts';
+import { patchObject } from './patch-object.ts';
 import { type Change, type Edit, listPending, type State, type StoredWrite, type Write } from './records.ts';
 import { releaseReceipt } from './release-receipt.ts';
 import { createClosedError, Store } from './store.ts';
 import type { SyncStatus } from './sync.ts';
 import { TabElection } from './tab-election.ts';
 import type { LocalOptions, LocalSnapshot, LocalStatus, RejectedWrite, Resolve } from './types.ts';
-import { checkFields, createArgumentError, type ParsedChange, parseChanges } from './validation.ts';
+import { checkFields, checkKey, createArgumentError, type ParsedChange, parseChanges } from './validation.ts';
 import { Waiter } from './waiter.ts';
 
 /** The pending and the rejected writes together. Each tab keeps them in memory. */
@@ -122,6 +123,14 @@ export class LocalCopy {
   readonly set = async (key: string, value: unknown, options: unknown = {}): Promise<string> => {
     checkFields(options, 'the options', ['base']);
     return this.batch([{ ...options, key, value }]);
+  };
+
+  readonly patch = async (key: string, fields: unknown, options: unknown = {}): Promise<string> => {
+    if (this.#isClosed) throw createClosedError();
+    checkFields(options, 'the options', ['remove']);
+    checkKey(this.#options.prefix, key);
+    const base = this.#entries.get(key);
+    return this.batch([{ key, base, value: patchObject(key, base, fields, options['remove']) }]);
   };
 
   readonly delete = async (key: string, options: unknown = {}): Promise<string> => {

@@ -1,4 +1,13 @@
-import type { AfterJson, BeforeJson, Database, ErrorCode, Json, RumeurError } from '../client/connect.ts';
+import type {
+  AfterJson,
+  BeforeJson,
+  Database,
+  ErrorCode,
+  Fields,
+  Json,
+  RemovableField,
+  RumeurError,
+} from '../client/connect.ts';
 
 /** The result of `resolve` that rejects the write. */
 export const CONFLICT: unique symbol = Symbol.for('rumeur.conflict');
@@ -115,6 +124,15 @@ export interface LocalBucket<T = Json> {
     key: string,
     value: BeforeJson<T>,
     options?: LocalWriteOptions<AfterJson<T>>,
+  ) => Promise<string>;
+  /**
+   * Like `set`, with the current object after these changes of its top-level fields.
+   * @throws `NOT_FOUND` if this device has no value; `VALUE_INVALID` if that or `fields` is no object
+   */
+  readonly patch: (
+    key: string,
+    fields: Fields<BeforeJson<T>>,
+    options?: { readonly remove?: readonly RemovableField<BeforeJson<T>>[] | undefined },
   ) => Promise<string>;
   /** Like `batch`, for one delete. */
   readonly delete: (key: string, options?: LocalWriteOptions<AfterJson<T>>) => Promise<string>;

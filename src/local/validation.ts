@@ -35,6 +35,16 @@ export function checkOptions(options: unknown): void {
   }
 }
 
+/** @throws `ARGUMENT_INVALID`, `KEY_INVALID` */
+export function checkKey(prefix: string, key: unknown): asserts key is string {
+  if (typeof key !== 'string') throw createArgumentError(`a key must be a string, not ${typeof key}`);
+  if (!isUserKey(prefix, key)) {
+    throw new RumeurError('KEY_INVALID', `the key "${key}" is not part of the local copy`, {
+      hint: `start it with "${prefix}", but not with "${prefix}~receipt/"`,
+    });
+  }
+}
+
 /** `undefined` means absent. A change that names no base lacks that field. */
 export interface ParsedChange {
   readonly value: unknown;
@@ -53,12 +63,7 @@ export function parseChanges(prefix: string, changes: unknown): Map<string, Pars
   for (const change of changes as Iterable<unknown>) {
     checkFields(change, 'a change', ['key', 'value', 'deleted', 'base']);
     const { key, value, deleted, base } = change;
-    if (typeof key !== 'string') throw createArgumentError(`a key must be a string, not ${typeof key}`);
-    if (!isUserKey(prefix, key)) {
-      throw new RumeurError('KEY_INVALID', `the key "${key}" is not part of the local copy`, {
-        hint: `start it with "${prefix}", but not with "${prefix}~receipt/"`,
-      });
-    }
+    checkKey(prefix, key);
     if (deleted === true && value !== undefined) throw createArgumentError('a delete must not have a value');
     const copy = { value: deleted === true ? undefined : copyJson(value) };
     const baseCopy = base === undefined ? undefined : copyJson(base);

@@ -189,6 +189,20 @@ inBrowser('the data page', (visit) => {
       await page.goto(at('visits/home'));
       await button(page, 'Decrement').click();
       await waitForText(page, '.counted', '4');
+      await page.getByLabel('Bound').fill('4');
+      await button(page, 'Decrement').click();
+      await waitForText(page, '.problem', 'would be below 4');
+
+      await there.set('product', { name: 'Tea', note: 1 });
+      await page.goto(at('default/product'));
+      await page.getByLabel('Change one field').fill('note');
+      await button(page, 'Remove field').click();
+      await waitForValue(() => there.get('product'), { name: 'Tea' });
+      await page.getByLabel('To this JSON').fill('null');
+      await button(page, 'Set field').click();
+      await waitForValue(() => there.get('product'), { name: 'Tea', note: null });
+      await expectAccessible(page);
+      await there.delete('product');
 
       await there.sadd('post', ['old'], { bucket: 'tags' });
       await page.goto(at('tags/post'));
