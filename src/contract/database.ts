@@ -151,7 +151,7 @@ export interface KeyValueStore extends KeyReader {
    */
   patch<T extends object>(
     key: string,
-    fields: Partial<T> & AsValue<Partial<T>>,
+    fields: object & Partial<T> & AsValue<Partial<T>>,
     options?: PatchOptions,
   ): Promise<SetResult>;
   /**

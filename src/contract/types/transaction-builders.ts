@@ -34,7 +34,7 @@ export interface AtomicOperation {
   /** Sets or removes some fields of an object, as `patch` of the database does. If it fails, so does `commit`. */
   patch<T extends object>(
     key: string,
-    fields: Partial<T> & AsValue<Partial<T>>,
+    fields: object & Partial<T> & AsValue<Partial<T>>,
     options?: TransactionPatchOptions,
   ): this;
   /** Deletes a key, if it exists. */
@@ -79,7 +79,7 @@ export interface Transaction {
    */
   patch<T extends object>(
     key: string,
-    fields: Partial<T> & AsValue<Partial<T>>,
+    fields: object & Partial<T> & AsValue<Partial<T>>,
     options?: TransactionPatchOptions,
   ): void;
   /** Buffers a delete. */

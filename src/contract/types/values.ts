@@ -43,8 +43,10 @@ export type RemovableField<T> = unknown extends T ? string : OptionalName<Object
 type ObjectsOf<T> = Exclude<Extract<T, object>, readonly unknown[] | Uint8Array>;
 
 type OptionalName<T> = T extends unknown
-  ? { [K in keyof T & string]: Partial<Pick<T, K>> extends Pick<T, K> ? K : never }[keyof T & string]
+  ? { [K in keyof T & string]: IsOptional<T, K> extends true ? K : never }[keyof T & string]
   : never;
+
+type IsOptional<T, K extends keyof T> = string extends K ? true : Fits<object, Pick<T, K>>;
 
 type Fits<A, B> = [A] extends [B] ? true : false;
 

@@ -14,6 +14,11 @@ const CALLS = {
   },
   get: (key) => db.get(key),
   incr: (key) => db.incr(key, 1, { bucket: 'locks' }).then(({ value }) => value),
+  decrement: (options) =>
+    db.incr('bounded', -1, options).then(
+      ({ value }) => value,
+      ({ code }) => code,
+    ),
   readView: (key) => view.get(key),
   close: () => db.close(),
 };

@@ -67,6 +67,9 @@ test.each(['no port', 'a port', 'a secret'])(
     const newWorker = await startWorker(CURRENT_BUILD, config);
     await expectSameData(oldOwner, newWorker, 'from the old owner');
     expect(await newWorker('incr', 'count')).toBe(1);
+    const bound = { bucket: 'locks', min: 0 };
+    expect(await newWorker('decrement', bound)).toBe('ARGUMENT_INVALID');
+    expect(await newWorker('decrement', { ...bound, clamp: true })).toBe(0);
     expect(await newWorker('saveAndRenew', 'session')).toBe(true);
 
     await oldOwner('close');
@@ -75,6 +78,8 @@ test.each(['no port', 'a port', 'a secret'])(
     await expectSameData(newWorker, oldWorker, 'from the new owner');
     await expectSameData(oldWorker, newWorker, 'from the old worker');
     expect(await oldWorker('incr', 'count')).toBe(3);
+    expect(await oldWorker('decrement', bound)).toBe(0);
+    expect(await newWorker('decrement', bound)).toBe('OUT_OF_BOUNDS');
 
     await newWorker('close');
     expect(await oldWorker('incr', 'count')).toBe(4);

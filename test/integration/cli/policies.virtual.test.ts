@@ -167,6 +167,24 @@ describe('commands in buckets of each policy', () => {
     });
     expect(await run('explain', 'never')).toMatchObject({ code: 1, stdout: '' });
   });
+
+  test('patch sets and removes fields', async () => {
+    await run('set', 'product', '{"id":9007199254740993,"a":1,"b":1}');
+    expect(
+      await run('patch', 'product', '{"price":1.10,"c":null}', '--remove', 'a', '--remove', 'b'),
+    ).toMatchObject(ok);
+    expect(await run('get', 'product')).toMatchObject(
+      prints('{"id":9007199254740993,"price":1.10,"c":null}\n'),
+    );
+    expect(await run('patch', 'no product', '{}')).toMatchObject({ code: 1 });
+    expect(await run('patch', 'product', '{price:1}')).toMatchObject({ code: 2 });
+  });
+
+  test('decr refuses to cross --min, unless it may clamp', async () => {
+    const decrement = ['decr', 'bounded', '5', '--min', '-2', '--bucket', 'visits'];
+    expect(await run(...decrement)).toMatchObject(refused('OUT_OF_BOUNDS'));
+    expect(await run(...decrement, '--clamp')).toMatchObject(prints('-2\n'));
+  });
 });
 
 describe('wait --synced', () => {

@@ -29,11 +29,12 @@ for (const [layout, placement] of Object.entries(LAYOUTS)) {
     BUCKETS[bucket] = { policy, ...placement } as BucketConfig;
     TARGETS.push({ bucket, kind });
   }
+  TARGETS.push({ bucket: `${layout}-lww`, kind: 'object' });
   if (layout === 'sharded') continue;
   const bucket = `${layout}-leader`;
   BUCKETS[bucket] = { policy: 'leader', voters: 3, ...placement };
   const partnerBucket = layout === 'plain' ? 'placed-leader' : 'plain-leader';
-  const kinds: KeyKind[] = ['value', 'counter', 'set'];
+  const kinds: KeyKind[] = ['value', 'object', 'counter', 'set'];
   TARGETS.push(...kinds.map((kind) => ({ bucket, kind, partnerBucket })));
 }
 

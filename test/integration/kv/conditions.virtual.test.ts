@@ -116,7 +116,8 @@ describe('three healthy peers', () => {
 
   test('a counter keeps its bound', async () => {
     await other.incr('stock', 1, { bucket: 'hits', acks: 'all' });
-    await race(peers, (db) => db.incr('stock', -1, { bucket: 'hits', min: 0 }));
+    const outcomes = await race(peers, (db) => db.incr('stock', -1, { bucket: 'hits', min: 0 }));
+    expect(outcomes).toEqual(['OUT_OF_BOUNDS', 'OUT_OF_BOUNDS', 'ok']);
     await other.whenSynced();
     expect(await other.get('stock', { bucket: 'hits' })).toBe(0);
   });

@@ -5,7 +5,7 @@ const READ: KeyOp = { do: 'read' };
 const DELETE: KeyOp = { do: 'delete' };
 const INVALIDATE: KeyOp = { do: 'invalidate' };
 const ADD_ONCE: KeyOp = { do: 'incr', by: 1, idempotencyKey: 'once' };
-const SPEND: KeyOp = { do: 'incr', by: -1, min: 0 };
+const SPEND: KeyOp = { do: 'incr', by: -1, min: 0, clamp: true };
 const set = (value: string, isTagged = false): KeyOp => ({ do: 'set', value, isTagged });
 const swap = (ifValue: string | null, value: string): KeyOp => ({ do: 'set', value, ifValue });
 const incr = (by: number): KeyOp => ({ do: 'incr', by });

@@ -9,15 +9,23 @@
  */
 
 /** A value, a counter, or the sorted members of a set. `null` stands for an absent key. */
+/** An object is the list of its field names. */
 export type Content = string | number | readonly string[] | null;
 
 export type KeyOp = { readonly idempotencyKey?: string | undefined } & (
   | { readonly do: 'read' }
   /** `ifValue` stands for `ifVersion`, so each write must have a value of its own. */
-  | { readonly do: 'set'; readonly value: string; readonly isTagged?: boolean; readonly ifValue?: Content }
+  | { readonly do: 'set'; readonly value: Content; readonly isTagged?: boolean; readonly ifValue?: Content }
   | { readonly do: 'delete'; readonly ifValue?: Content }
   | { readonly do: 'invalidate' }
-  | { readonly do: 'incr'; readonly by: number; readonly min?: number }
+  | { readonly do: 'patch'; readonly field: string; readonly remove: readonly string[] }
+  | {
+      readonly do: 'incr';
+      readonly by: number;
+      readonly min?: number;
+      readonly max?: number;
+      readonly clamp?: boolean;
+    }
   | { readonly do: 'sadd' | 'srem'; readonly member: string }
 );
 
@@ -69,9 +77,18 @@ function execute(state: ServerState, op: KeyOp): Outcome {
       return [store(null), true];
     case 'invalidate':
       return [state.isTagged ? store(null) : state, true];
+    case 'patch': {
+      if (content === null) return [state, false];
+      const kept = (content as readonly string[]).filter((name) => !op.remove.includes(name));
+      return [store([...new Set([...kept, op.field])].sort(), state.isTagged), true];
+    }
     case 'incr': {
-      const sum = Math.max(Number(content) + op.by, op.min ?? -Infinity);
-      return [store(sum), sum];
+      const { by, min = -Infinity, max = Infinity, clamp } = op;
+      const sum = Number(content) + by;
+      const crosses = (by < 0 && sum < min) || (by > 0 && sum > max);
+      if (crosses && !clamp) return [state, false];
+      const result = clamp ? Math.min(Math.max(sum, min), max) : sum;
+      return [store(result), result];
     }
     case 'sadd':
     case 'srem': {

@@ -1,9 +1,10 @@
 /** The calls that the comparison with one server makes on a key, each with its meaning for the checker. */
+import { isRecord } from '../../../src/model/base/is-json.ts';
 import type { Database, KeyChange, TransactionResult } from '../../../src/index.ts';
 import { HttpDataClient } from '../../torture/cluster/testbed/http-data-client.ts';
 import type { Content, KeyOp, KeyResult } from './check-history.ts';
 
-export type KeyKind = 'value' | 'first value' | 'counter' | 'set';
+export type KeyKind = 'value' | 'first value' | 'object' | 'counter' | 'set';
 
 export interface KeyTarget {
   readonly bucket: string;
@@ -46,6 +47,7 @@ type Calls = Record<string, (context: CallContext) => PlannedCall>;
 const MEMBERS = ['x', 'y'];
 
 function toContent(value: unknown): Content {
+  if (isRecord(value)) return Object.keys(value).sort();
   if (!Array.isArray(value)) return (value ?? null) as Content;
   return value.length > 0 ? (value as string[]).toSorted() : null;
 }
@@ -147,16 +149,38 @@ const TRANSACTIONS: Calls = {
   },
 };
 
+function patch({ bucket, key }: KeyTarget, field: string, remove: string[] = []): PlannedCall {
+  return write({ do: 'patch', field, remove }, 'decided', (db) =>
+    db.patch(key, { [field]: 1 }, { bucket, remove }),
+  );
+}
+
+const OBJECT_WRITES: Calls = {
+  'set an object': ({ bucket, key }) =>
+    write({ do: 'set', value: ['x'], isTagged: true }, 'plain', (db) =>
+      db.set(key, { x: 1 }, { bucket, tags: [key] }),
+    ),
+  'create an object': ({ bucket, key }) =>
+    write({ do: 'set', value: ['x'], ifValue: null }, 'decided', (db) =>
+      db.set(key, { x: 1 }, { bucket, ifVersion: null }),
+    ),
+  'patch a new field': (context) => patch(context, context.unique),
+  'patch another new field': (context) => patch(context, context.unique),
+  'patch x': (context) => patch(context, 'x'),
+  'patch and remove x': (context) => patch(context, context.unique, ['x']),
+  invalidate: VALUE_WRITES['invalidate'] as Calls[string],
+};
+
 function increment({ bucket, key, partnerBucket }: KeyTarget, op: KeyOp & { do: 'incr' }): PlannedCall {
-  const { by, min, idempotencyKey } = op;
-  const isDecided = min !== undefined || idempotencyKey !== undefined;
+  const { by, min, max, clamp, idempotencyKey } = op;
+  const isDecided = (min ?? max) !== undefined || idempotencyKey !== undefined;
   // A plain increment returns the sum at one peer, which may lack a concurrent increment.
   const hasExactResult = isDecided || partnerBucket !== undefined;
   return {
     op,
     group: isDecided ? 'decided' : 'plain',
     async send(db) {
-      const { value } = await db.incr(key, by, { bucket, min, idempotencyKey });
+      const { value } = await db.incr(key, by, { bucket, min, max, clamp, idempotencyKey });
       return hasExactResult ? value : undefined;
     },
   };
@@ -165,6 +189,9 @@ function increment({ bucket, key, partnerBucket }: KeyTarget, op: KeyOp & { do: 
 const COUNTER_WRITES: Calls = {
   incr: (context) => increment(context, { do: 'incr', by: context.pick([1, 10, 100]) }),
   'incr min': (context) => increment(context, { do: 'incr', by: context.pick([-1, 2]), min: 0 }),
+  'incr max': (context) => increment(context, { do: 'incr', by: context.pick([-1, 2]), max: 3 }),
+  'incr clamp': (context) =>
+    increment(context, { do: 'incr', by: context.pick([-1, 2]), min: 0, max: 3, clamp: true }),
   'incr idempotencyKey': (context) =>
     increment(context, { do: 'incr', by: 1000, idempotencyKey: context.key + context.pick(['1', '2']) }),
   delete: ({ bucket, key }) => write({ do: 'delete' }, 'alone', (db) => db.delete(key, { bucket })),
@@ -193,7 +220,13 @@ const FIRST_WRITES: Calls = {
     write({ do: 'set', value: unique, ifValue: null }, 'decided', (db) => db.set(key, unique, { bucket })),
 };
 
-const WRITES = { value: VALUE_WRITES, 'first value': FIRST_WRITES, counter: COUNTER_WRITES, set: SET_WRITES };
+const WRITES = {
+  value: VALUE_WRITES,
+  'first value': FIRST_WRITES,
+  object: OBJECT_WRITES,
+  counter: COUNTER_WRITES,
+  set: SET_WRITES,
+};
 
 export function listReads({ kind }: KeyTarget): Calls {
   // Conditions need fresh versions, so half of the reads of a value return one.

@@ -11,8 +11,8 @@ import {
 } from './key-calls.ts';
 
 const CALLERS = 3;
-const ROUNDS = { value: 4, 'first value': 1, counter: 3, set: 3 };
-const FAILED_CONDITIONS: readonly string[] = ['PRECONDITION_FAILED', 'EXISTS'];
+const ROUNDS = { value: 4, 'first value': 1, object: 3, counter: 3, set: 3 };
+const FAILED_CONDITIONS: readonly string[] = ['PRECONDITION_FAILED', 'EXISTS', 'NOT_FOUND', 'OUT_OF_BOUNDS'];
 /** A call may lose against a concurrent transaction. It then writes nothing. */
 const LOST_CONFLICTS: readonly string[] = ['KEY_LOCKED', 'TRANSACTION_ABORTED'];
 

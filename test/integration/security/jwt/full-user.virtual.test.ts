@@ -49,6 +49,19 @@ describe.each(['leader', 'lww'] as const)('a user at the cap of a %s bucket', (p
     await ann.batch([put('a'), put('b', 'x'.repeat(4000))]);
   });
 
+  test('can grow an object only into the room that is left', async () => {
+    const { ann } = await openFull(policy, 3);
+    const text = 'x'.repeat(1500);
+    await ann.set(toKey(0), {});
+    const outcomes = await Promise.allSettled(
+      ['a', 'b', 'c', 'd'].map((name) => ann.patch(toKey(0), { [name]: text })),
+    );
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected', 'rejected']);
+    await expect(ann.patch(toKey(0), { c: text })).rejects.toMatchObject(AT_CAP);
+    await ann.patch(toKey(0), { c: text }, { remove: ['a'] });
+    await expect(ann.patch('users/bob/0', { a: 1 })).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  });
+
   test('gains no room from a delete that frees nothing', async () => {
     const { ann, peer, removeExact } = await openFull(policy, 3);
     await expect(ann.batch([remove('absent'), put('a')])).rejects.toMatchObject(AT_CAP);

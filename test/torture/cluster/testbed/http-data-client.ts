@@ -1,6 +1,7 @@
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { type ErrorCode, RumeurError } from '../../../../src/index.ts';
+import type { BoundOptions } from '../../../../src/index.ts';
 import { formatValue } from '../format-value.ts';
 
 const TIMEOUT_MS = 20_000;
@@ -34,6 +35,7 @@ function formatQuery(options: object): string {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || name === 'ifVersion' || name === 'idempotencyKey') continue;
     if (name === 'ttlMs') query.set('ttl', String(Number(value) / 1000));
+    else if (name === 'remove') (value as string[]).forEach((field) => query.append(name, field));
     else query.set(name, String(value));
   }
   return query.toString();
@@ -118,8 +120,12 @@ export class HttpDataClient implements DataCalls {
     return values.map(({ value }) => value);
   }
 
-  set(key: string, value: string, options: Options & Conditions & { tags?: string[] }): Promise<unknown> {
+  set(key: string, value: unknown, options: Options & Conditions & { tags?: string[] }): Promise<unknown> {
     return this.send('PUT', keyPath(key), options, value);
+  }
+
+  patch(key: string, fields: object, options: Options & { remove: string[] }): Promise<unknown> {
+    return this.send('PATCH', keyPath(key), options, fields);
   }
 
   delete(key: string, options: Options & Conditions): Promise<unknown> {
@@ -142,11 +148,7 @@ export class HttpDataClient implements DataCalls {
     return this.send('POST', '/invalidate', filter);
   }
 
-  incr(
-    key: string,
-    by: number,
-    options: Options & Conditions & { min?: number | undefined },
-  ): Promise<{ value: number }> {
+  incr(key: string, by: number, options: Options & Conditions & BoundOptions): Promise<{ value: number }> {
     return this.send('POST', `${keyPath(key)}/incr`, options, by);
   }
 

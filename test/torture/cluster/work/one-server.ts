@@ -16,11 +16,11 @@ const CLEAN_CHANGES: readonly OperatorActionName[] = ['restart', 'restart-leader
 const RESTORES: readonly OperatorActionName[] = ['restore', 'restore-old', 'rebuild'];
 
 const KEY_KINDS: Record<PlannedBucket['policy'], readonly KeyKind[]> = {
-  lww: ['value'],
+  lww: ['value', 'object'],
   fww: ['first value'],
   counter: ['counter'],
   set: ['set'],
-  leader: ['value', 'counter', 'set'],
+  leader: ['value', 'object', 'counter', 'set'],
   siblings: [],
 };
 
