@@ -12,9 +12,9 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import { MAX_KEY_BYTES } from '../../src/model/base/ids.ts';
 import { type Cell, getCellKey } from '../../src/model/cell.ts';
 import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.ts';
+import { withoutShadowed } from '../../src/model/renewals-and-invalidations.ts';
 import type { Policy } from '../../src/model/policies/policy.ts';
 import { getPolicy } from '../../src/model/policies/get-policy.ts';
-import { withoutShadowed } from '../../src/model/renewals-and-invalidations.ts';
 import { filterVisible, hasValue } from '../../src/model/ttl.ts';
 import { MAX_VALUE_BYTES } from '../../src/protocol/limits.ts';
 import { maxMessageBytes } from '../../src/server/socketio/limits.ts';
@@ -211,13 +211,14 @@ export class RestoreJob {
       const key = getCellKey(cell);
       const isReserved = key < policy.firstKey || isInternalRecordKey(key);
       if (isReserved || !key.startsWith(prefix)) continue;
-      const visible = filterVisible(cell, now);
+      const resolved = policy.resolve(withoutShadowed(cell));
+      const visible = filterVisible(resolved, now);
       const ephemeralOwner = visible[0]?.meta?.owner;
       const entries = this.#toEntries(policy, visible, cell);
       if (ephemeralOwner) skipped.push({ key, reason: 'ephemeral' });
       else if (isOversized(policy, peer.limits, entries)) skipped.push({ key, reason: 'oversized' });
       else if (entries.length > 0) records.push({ key, entries });
-      else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
+      else if (resolved.some(hasValue)) skipped.push({ key, reason: 'expired' });
     }
     return { source: source.name, bucket, policy, records, skipped };
   }
@@ -234,10 +235,11 @@ export class RestoreJob {
 }
 
 /**
- * Whether a counter or the siblings of a key exceed what one request can write. Each peer enforces the limits
+ * Whether a counter, a record or the siblings of a key exceed what one request can write. Each peer enforces the limits
  * only on its own writes, so concurrent writes can cause this. Such a key must not stop the whole restore.
  */
 function isOversized(policy: Policy, limits: RestoreLimits, entries: readonly RestoreEntry[]): boolean {
+  if (policy.mergesFields) return entries.some(({ value }) => Buffer.byteLength(value) > limits.valueBytes);
   if (!policy.aggregate && entries.length <= 1) return false;
   if (policy.aggregate && entries.some(({ value }) => !Number.isSafeInteger(Number(value)))) return true;
   if (entries.length > limits.siblings) return true;

@@ -13,7 +13,7 @@ const LABELS: Readonly<Partial<Record<RestoreOutcome, string>>> = {
   expired: 'skipped (expired)',
   ephemeral: 'skipped (ephemeral)',
   immutable: 'skipped (first writer wins)',
-  oversized: 'skipped (counter or siblings beyond the limit)',
+  oversized: 'skipped (counter, record or siblings beyond the limit)',
 };
 
 export function countOutcome(reports: Reports, outcome: RestoreOutcome): number {

@@ -98,8 +98,9 @@ export interface ConfigInput {
         Record<
           string,
           {
-            /** How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order. Default: `"lww"`. */
-            readonly policy?: 'lww' | 'fww' | 'siblings' | 'counter' | 'set' | 'leader' | undefined;
+            /** How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order. record: values are objects, and the last write of each top-level field wins. Default: `"lww"`. */
+            readonly policy?:
+              'lww' | 'fww' | 'siblings' | 'counter' | 'set' | 'leader' | 'record' | undefined;
             /** The peers that hold the bucket: those whose labels match any of these selectors, such as "shop=lyon" or "zone=eu,role=hq". The first matching peer defines the bucket for the whole cluster. Afterwards, use `bucket update`. Default: every peer with this bucket in its config. */
             readonly on?: readonly string[] | undefined;
             /** The number of shards over which the keys are spread. It cannot be changed later. Leader buckets and `default` cannot be sharded. Default: not sharded. */

@@ -25,7 +25,7 @@ import { COPY_ANSWERS } from '../model/copy-answers.ts';
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
 /** Duplicates the names in `model/policies/policy.ts`. A test keeps the two lists equal. */
-export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
+export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader', 'record'] as const;
 const LOG_LEVELS = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 const LOG_FORMATS = ['pretty', 'json'] as const;
 
@@ -77,7 +77,7 @@ const bucket = section(
   {
     policy: enumField(
       BUCKET_POLICIES,
-      'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order. Default: `"lww"`.',
+      'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order. record: values are objects, and the last write of each top-level field wins. Default: `"lww"`.',
     ).optional(),
     on: z
       .array(z.string({ error: SELECTOR_FORMAT }).regex(SELECTOR, { error: SELECTOR_FORMAT }), {

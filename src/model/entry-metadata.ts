@@ -46,6 +46,8 @@ export interface EntryMeta {
   readonly deletedTotals?: readonly DeletedTotalRow[];
   /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */
   readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
+  /** In the tombstone of a record, the times of its deletes. See `policies/record-codec.ts`. */
+  readonly deletes?: string;
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */

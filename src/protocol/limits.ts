@@ -1,3 +1,4 @@
+import { MAX_VALUE_BYTES } from '../model/base/stored-value.ts';
 import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.ts';
 
 /** The lowest and highest protocol version that this build supports. */
@@ -9,7 +10,7 @@ export const PROTOCOL_MAX = 19;
  * restricts only local writes.
  */
 export const MAX_MESSAGE_BYTES = 17 * 2 ** 20;
-export const MAX_VALUE_BYTES = 8 * 2 ** 20;
+export { MAX_VALUE_BYTES };
 /** The maximum size of all keys in one frame, as JSON. Limits the memory allocated during decoding. */
 export const MAX_KEYS_BYTES = 2 ** 20;
 /** The maximum size of a text field, such as a name, URL or reason. */

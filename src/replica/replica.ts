@@ -58,6 +58,7 @@ import { Flood } from './sync/flood.ts';
 import { WriterHistory } from './state/writer-history.ts';
 import { WriterReuse } from './writer-ids/writer-reuse.ts';
 import { RecordRetention } from './writes/idempotency.ts';
+import { RecordMerger } from './writes/record-merger.ts';
 import { SalvageReplay } from './writes/salvage-replay.ts';
 import { WritePath } from './writes/write-path.ts';
 import type { RaftGroup } from './consensus/raft-group.ts';
@@ -166,6 +167,7 @@ export class Replica {
       new SalvageReplay(core),
       new RecordRetention(core),
       new WritePath(core),
+      new RecordMerger(core, stored),
       ...reuseComponents,
       flood,
       new PubSub(core, flood),

@@ -6,6 +6,10 @@ export const POLICY_DESCRIPTIONS: Readonly<Record<BucketPolicy, { name: string; 
     name: 'Last write wins',
     sentence: 'Every peer accepts writes, and the latest write to a key replaces the others.',
   },
+  record: {
+    name: 'Merges by field',
+    sentence: 'Each key is an object, and concurrent changes of different fields are all kept.',
+  },
   fww: {
     name: 'First write wins',
     sentence: 'A key keeps its earliest value, and cannot be changed or deleted.',

@@ -16,6 +16,7 @@ import { REPOSITORY } from './golden-files.ts';
 const OWN_URL = 'http://127.0.0.1:7';
 const OTHER_URL = 'http://127.0.0.1:9';
 
+/** The released samples of this format precede the policy `record`. `sample/peer-features.ts` covers it. */
 const BUCKETS = {
   lww: { policy: 'lww' },
   fww: { policy: 'fww' },
@@ -23,7 +24,7 @@ const BUCKETS = {
   counter: { policy: 'counter' },
   set: { policy: 'set' },
   leader: { policy: 'leader', voters: [OWN_URL] },
-} as const satisfies Record<PolicyName, object>;
+} as const satisfies Record<Exclude<PolicyName, 'record'>, object>;
 
 const open = (name: string, dataDir: string, more: Partial<ConfigInput> = {}): Promise<Peer> =>
   Peer.open({

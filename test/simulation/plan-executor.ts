@@ -1,7 +1,7 @@
 import { withIdempotencyKey } from '../../src/contract/shared-arguments.ts';
 import { getVersion } from '../../src/model/renewals-and-invalidations.ts';
 import type { BucketName } from '../../src/model/base/ids.ts';
-import type { LocalOp, WriteContext } from '../../src/model/write-op.ts';
+import type { FieldChange, LocalOp, WriteContext } from '../../src/model/write-op.ts';
 import { buildReadContext } from '../../src/model/policies/client-causal-context.ts';
 import { toSetMemberKey } from '../../src/model/policies/set.ts';
 import type { SimPeer } from '../../simulator/sim-peer.ts';
@@ -78,8 +78,12 @@ export class PlanExecutor {
   #buildOp(action: Exclude<Write, { do: 'read' }>, name: BucketName, peer: SimPeer): LocalOp | undefined {
     const { key } = action;
     switch (action.do) {
-      case 'set':
-        return { key, value: buildValue(action.n), ...buildValueExpiry(action.n) };
+      case 'set': {
+        const value = this.#setup.policies[name] === 'record' ? buildObject(action.n) : buildValue(action.n);
+        return { key, value, ...buildValueExpiry(action.n) };
+      }
+      case 'patch':
+        return { key, patch: listFieldChanges(action.n), maxBytes: Infinity };
       case 'delete':
         return { key, value: null };
       case 'incr':
@@ -90,7 +94,7 @@ export class PlanExecutor {
         let op: LocalOp | undefined;
         peer.inspect(() => {
           const [current] = peer.view.get(name, key);
-          if (!current?.value || peer.getBucket(name).policy.name !== 'lww') return;
+          if (!current?.value || !['lww', 'record'].includes(peer.getBucket(name).policy.name)) return;
           const { writerId, seq, stamp } = getVersion(current);
           op = { key, invalidates: { writerId, seq, stamp } };
         });
@@ -252,3 +256,13 @@ function buildPeerOptions(planned: PlannedPeer, setup: Setup): Partial<SimPeerOp
     settings: { durableWatermarkIntervalMs, evictAfterMs, deltaChunkBytes, idempotencyBytes },
   };
 }
+
+const FIELDS = 4;
+
+/** Sets one field, and removes another. */
+const listFieldChanges = (n: number): FieldChange[] => [
+  [`f${n % FIELDS}`, buildValue(n)],
+  [`f${(n + 1) % FIELDS}`, null],
+];
+
+const buildObject = (n: number): string => `{"same":true,"f${n % FIELDS}":${buildValue(n)}}`;

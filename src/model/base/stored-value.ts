@@ -12,6 +12,9 @@
 /** A value in either form. A large value keeps the form in which it arrives, because converting it is costly. */
 export type StoredValue = string | Uint8Array;
 
+/** The size of the largest value that peers accept from each other. */
+export const MAX_VALUE_BYTES = 8 * 2 ** 20;
+
 /** The first of the stored bytes of a binary value. */
 export const BINARY_MARK = 0;
 /** The start of the text of a binary value. */

@@ -7,8 +7,8 @@ import type { Stamp } from '../timestamp.ts';
 import type { VersionVector } from '../vector/version-vector.ts';
 import { RumeurError } from '../base/errors.ts';
 
-/** The conflict policies that a bucket can be configured with. Each is implemented in its own module. */
-export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
+/** The conflict policies, each in its own module. The id of a bucket stores the position of its policy in this list. */
+export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader', 'record'] as const;
 export type PolicyName = (typeof POLICIES)[number];
 
 /** Whether the key count of a bucket is the number of its set members. */
@@ -38,6 +38,13 @@ export interface PolicyCapabilities {
    * `renewals-and-invalidations.ts`.
    */
   readonly hasAmendments: boolean;
+  /** Whether values are objects whose concurrent changes merge by field. */
+  readonly mergesFields: boolean;
+  /**
+   * Returns a stored cell as readers must interpret it. A record becomes one entry with its merged object, TTL and
+   * tags. Other cells, and its own results, stay as they are.
+   */
+  readonly resolve: (cell: Cell) => Cell;
   /** The lowest key that users can write. Lower keys are reserved. */
   readonly firstKey: string;
   /**
@@ -57,6 +64,8 @@ export const BASIC_CAPABILITIES: PolicyCapabilities = {
   hasBlindWrites: false,
   canExpire: false,
   hasAmendments: false,
+  mergesFields: false,
+  resolve: (cell) => cell,
   firstKey: '',
   aggregate: undefined,
 };
@@ -101,6 +110,8 @@ export interface Policy extends PolicyCapabilities {
    * all in one step, which avoids quadratic time. The result may omit such entries.
    */
   findConcurrent?(cell: Cell, entries: readonly Entry[]): Entry[];
+  /** Returns the op that replaces several entries by one, and changes nothing that readers see. */
+  findMergeOp?(cell: Cell): LocalOp | undefined;
   /**
    * Returns the content of the write for `op`, or `undefined` if there is nothing to write. For a patch, the
    * caller has checked that the key has a value.
@@ -130,6 +141,17 @@ export interface WriterState {
    * may still hold those tombstones.
    */
   readonly droppedUpTo: Stamp;
+  /** Required if the policy merges fields. */
+  readonly records?: RecordContext | undefined;
+}
+
+export interface RecordContext {
+  /** The next timestamp of the clock. */
+  readonly stamp: Stamp;
+  /** How long a peer may stay away before it is evicted, in milliseconds. */
+  readonly retentionMs: number;
+  /** Returns a timestamp that no collected write of the key exceeds. */
+  findCollectedUpTo(key: string): Stamp;
 }
 
 /** The content of a write, before its version and timestamp are assigned. */
@@ -163,7 +185,7 @@ export function asPut(op: LocalOp): PutOp {
       'UNSUPPORTED_BY_POLICY',
       `'${op.key}' cannot be renewed or invalidated: its bucket does not have the policy "lww"`,
       {
-        hint: 'use a bucket with the policy "lww" or "leader"',
+        hint: 'use a bucket with the policy "lww", "record" or "leader"',
       },
     );
   }

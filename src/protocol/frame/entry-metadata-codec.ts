@@ -42,6 +42,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   causes: (value) => Array.isArray(value) && value.length <= MAX_CAUSES && value.every(isCause),
   deletedTotals: areDeletedTotals,
   pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
+  deletes: (value) => typeof value === 'string',
 };
 const FIELDS = Object.entries(VALIDATORS);
 

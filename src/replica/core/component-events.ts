@@ -76,6 +76,13 @@ export type ReplicaEvent =
     }
   /** The same as `wrote`, for writes that are already encoded. */
   | { readonly kind: 'wroteFrame'; readonly bucket: BucketState; readonly frame: Frame }
+  /** The entries of a record have changed, and it has or had several. */
+  | {
+      readonly kind: 'recordConflict';
+      readonly bucket: BucketState;
+      readonly key: string;
+      readonly cell: Cell;
+    }
   /** An idempotency record was stored, or deleted if `cell` is empty. */
   | { readonly kind: 'recorded'; readonly bucket: BucketState; readonly key: string; readonly cell: Cell }
   /**

@@ -24,10 +24,12 @@ export class FrameUpdate implements ChangeList {
   /** The number of writes that readers can notice, which is the length of `changes`. */
   changeCount = 0;
   isPermanent = true;
+  readonly #policy: Policy | undefined;
   #entries: readonly Entry[] | undefined;
   #changes: CellUpdate[] | undefined;
 
-  constructor(frame: Frame, start: number, from: ChangeSource | undefined) {
+  constructor(frame: Frame, start: number, from: ChangeSource | undefined, policy?: Policy) {
+    this.#policy = policy;
     this.frame = frame;
     this.keys = frame.keys();
     this.start = start;
@@ -64,9 +66,14 @@ export class FrameUpdate implements ChangeList {
     for (let i = 0; i < this.before.length; i++) {
       const entry = this.entry(start + i);
       const before = this.before[i] as Cell;
-      if (isChange(entry.check, before)) changes.push({ bucket, entry, before, cell: [entry], from });
+      if (!isChange(entry.check, before)) continue;
+      changes.push({ bucket, entry, before: this.#resolve(before), cell: this.#resolve([entry]), from });
     }
     return changes;
+  }
+
+  #resolve(cell: Cell): Cell {
+    return this.#policy?.resolve(cell) ?? cell;
   }
 }
 
@@ -84,10 +91,4 @@ export function isUpdateOfSameKey(
 ): update is CellUpdate {
   if (!update || update instanceof FrameUpdate) return false;
   return update.bucket === bucket && update.entry.key === entry.key;
-}
-
-/** Whether the combined value of a key changes. A tombstone can change it without superseding any write. */
-export function changesAggregate({ aggregate }: Policy, before: Cell, after: Cell): boolean {
-  if (!aggregate || !after.some(hasValue)) return false;
-  return aggregate.combine(before, before) !== aggregate.combine(after, after);
 }

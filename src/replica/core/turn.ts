@@ -10,7 +10,6 @@ import { type Cell, hasPermanent, findByDot, LARGE_CELL_ENTRIES, without } from 
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.ts';
 import { isPermanentChecksum } from '../../model/entry-checksum.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
-import { isDeletable } from '../../model/ephemeral-keys.ts';
 import type { Intervals } from '../../model/base/intervals.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import { encodeMessage } from '../../protocol/codec.ts';
@@ -33,8 +32,8 @@ import {
 import type { RemovalHistory } from '../state/removal-history.ts';
 import { countEntry, countFrameWrite } from '../state/write-totals.ts';
 import type { BucketState } from './bucket-state.ts';
-import { hasValue } from '../../model/ttl.ts';
-import { changesAggregate, FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.ts';
+import { compareCells } from './compare-cells.ts';
+import { FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.ts';
 import { TurnBatch } from './turn-batch.ts';
 import { UncommittedCells } from './uncommitted-cells.ts';
 import type { ReplicaCounters } from './replica-core.ts';
@@ -209,7 +208,7 @@ export class Turn {
     start: number,
     stored?: readonly Cell[],
   ): FrameUpdate {
-    const update = new FrameUpdate(frame, start, this.source);
+    const update = new FrameUpdate(frame, start, this.source, bucket.policy);
     const { name, policy } = bucket;
     const puts = this.#getPuts(bucket);
     const oldCollectable = bucket.collectable;
@@ -275,22 +274,16 @@ export class Turn {
       this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
       return;
     }
-    if (bucket.policy.isReserved?.(entry.key)) return;
-    const oldView = withoutShadowed(before);
-    const newView = withoutShadowed(after);
-    if (hasPermanent(oldView)) bucket.permanentKeys--;
-    if (hasPermanent(newView)) bucket.permanentKeys++;
+    const { name, policy } = bucket;
+    if (policy.isReserved?.(entry.key)) return;
+    if (hasPermanent(withoutShadowed(before))) bucket.permanentKeys--;
+    if (hasPermanent(withoutShadowed(after))) bucket.permanentKeys++;
     bucket.conflicts?.update(before, after);
-    // Changes to shadowed entries are not reported, because readers never see those entries.
-    const isUnshadowed = oldView === before && newView === after;
-    const lost = isUnshadowed ? removed : without(oldView, newView);
-    const gained = isUnshadowed ? added : without(newView, oldView);
-    const hasChangedValues = lost.some(isDeletable) || gained.some(isDeletable);
-    if (hasChangedValues || changesAggregate(bucket.policy, before, after)) {
-      this.#recordChange({ bucket: bucket.name, entry, before: oldView, cell: newView, from: this.source });
-    }
-    const staysAbsent = !newView.some(hasValue) && !oldView.some(hasValue);
-    if (staysAbsent && gained.length > 0) this.#recordAbsentDelete(bucket.name, entry.key);
+    const isRecordConflict = policy.mergesFields && (before.length > 1 || after.length > 1);
+    if (isRecordConflict) this.emit({ kind: 'recordConflict', bucket, key: entry.key, cell: after });
+    const { oldView, cell, isVisible, isAbsentDelete } = compareCells(policy, before, after, removed, added);
+    if (isVisible) this.#recordChange({ bucket: name, entry, before: oldView, cell, from: this.source });
+    if (isAbsentDelete) this.#recordAbsentDelete(name, entry.key);
   }
 
   #recordAbsentDelete(bucket: BucketName, key: string): void {

@@ -5,6 +5,7 @@ import { STAMP_ZERO } from '../../model/timestamp.ts';
 import type { Frame } from '../../protocol/frame/frame.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
+import { deleteLateRecord } from '../state/collected-records.ts';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
 import type { Turn } from '../core/turn.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
@@ -20,6 +21,7 @@ export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketSt
   core.clock.observe(op.stamp);
   invalidateIfCollected(turn, bucket, op);
   const isApplied = turn.apply(bucket, op);
+  if (isApplied && bucket.policy.mergesFields) deleteLateRecord(turn, bucket, op);
   if (!isApplied) core.counters.conflicts++;
   else if (isLate) reportLate(core, turn, bucket, op);
 }
@@ -29,7 +31,9 @@ export function applyRemoteFrame(core: ReplicaCore, turn: Turn, bucket: BucketSt
   const applyEntry = (entry: Entry): void => applyRemoteWrite(core, turn, bucket, entry);
   const mayBeLate = bucket.droppedUpTo > STAMP_ZERO && frame.minStamp <= bucket.droppedUpTo;
   core.clock.observe(frame.maxStamp);
-  if (mayBeLate) frame.entries.forEach(applyEntry);
+  // A change of a deleted record can be newer than the tombstone.
+  const mayChangeDeleted = bucket.policy.mergesFields && bucket.removals.size > 0;
+  if (mayBeLate || mayChangeDeleted) frame.entries.forEach(applyEntry);
   else turn.applyFrame(bucket, frame, applyEntry);
 }
 

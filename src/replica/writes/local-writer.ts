@@ -25,6 +25,7 @@ import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.ts';
 import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.ts';
 import type { CommitOutcome, LocalWrite, OpResult } from '../core/inputs-and-effects.ts';
 import type { Turn } from '../core/turn.ts';
+import { createRecordContext } from '../state/collected-records.ts';
 import { findWriterLimitError } from '../state/vector-limits.ts';
 import { writeBlind } from './blind-writes.ts';
 import { writeIdempotent } from './idempotency.ts';
@@ -284,10 +285,10 @@ export class LocalWriter {
 
   /** @throws RumeurError */
   #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
-    const visible = this.#filterVisible(turn, cell);
+    const visible = this.#filterVisible(turn, bucket.policy.resolve(cell));
     if ('ifVersion' in op) checkPrecondition(visible, op);
     if ('patch' in op) checkPatchTarget(visible, op);
-    let content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
+    let content = bucket.policy.prepare(cell, op, this.#getWriterState(turn, bucket), visible);
     if (content && 'load' in op) {
       checkLoad(bucket, op.key, cell, op.load);
       content = rankByLoadStart(content, bucket, this.#core.writerId, op.load);
@@ -321,7 +322,7 @@ export class LocalWriter {
     if (this.#core.clock.isBeyondHorizon(above, turn.wall)) throw createFutureStampError(key);
   }
 
-  #getWriterState(bucket: BucketState): WriterState {
+  #getWriterState(turn: Turn, bucket: BucketState): WriterState {
     const { ownSeqAtOpen, vector, droppedUpTo } = bucket;
     return {
       writerId: this.#core.writerId,
@@ -329,6 +330,7 @@ export class LocalWriter {
       runId: this.#runId,
       vector,
       droppedUpTo,
+      records: bucket.policy.mergesFields ? createRecordContext(this.#core, turn, bucket) : undefined,
     };
   }
 
@@ -372,7 +374,7 @@ export class LocalWriter {
     const toReissue = [...this.#core.buckets.values()].map((bucket) => ({
       bucket,
       hasEvidence: withEvidence.has(bucket),
-      writer: this.#getWriterState(bucket),
+      writer: this.#getWriterState(turn, bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),
     }));
     this.#changeWriterId(turn, writerRetiredReason);

@@ -22,8 +22,8 @@ export function isConditional({ operation, args, options }: ParsedCall, engine: 
   const { policy } = engine.bucket(getBucket(options));
   if (policy.usesConsensus) return false;
   if (hasCondition(options)) return true;
-  // A policy that combines concurrent writes loses no patch. Only a client's schema makes it depend on the others.
-  const mayLosePatch = !policy.aggregate;
+  // A policy that merges fields loses no patch. Only a client's schema makes it depend on the others.
+  const mayLosePatch = !policy.mergesFields;
   if (effect === 'patch') return mayLosePatch || 'base' in options;
   const isFirstWriteWins = policy.superseder === 'older';
   if (effect === 'put') return isFirstWriteWins;

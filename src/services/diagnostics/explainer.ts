@@ -50,7 +50,7 @@ export class Explainer {
     const context = encodeReadContext(bucket, cell);
     return {
       ...about,
-      writes: this.#explainCurrent(bucket, withoutShadowed(cell), maxValueBytes),
+      writes: this.#explainCurrent(bucket, bucket.policy.resolve(withoutShadowed(cell)), maxValueBytes),
       replaced: this.#provenance
         .listReplaced(bucket.name, key)
         .map((replacedEntry) => this.#explainReplaced(bucket, replacedEntry)),

@@ -229,7 +229,7 @@ export class ExpiryQueue {
       if (!hasValue(entry)) continue;
       if (policy.isReserved?.(entry.key)) continue;
       if (isInternalRecordKey(entry.key)) continue;
-      const cell = view.get(bucket, entry.key);
+      const cell = policy.resolve(view.get(bucket, entry.key));
       const at = findKeyExpiry(cell);
       this.onLoad?.(bucket, entry.key, cell, since);
       const isTracked = this.#expiryTimes.get(bucket)?.get(entry.key) === at;
@@ -412,7 +412,8 @@ export class TtlTracker implements EngineListener {
   #emitExpiry(bucket: BucketName, key: string, expiresAt: number): void {
     const { view, error } = this.#engine.state;
     if (error) return;
-    const cell = withoutShadowed(view.get(bucket, key));
+    const { policy } = this.#engine.bucket(bucket);
+    const cell = policy.resolve(withoutShadowed(view.get(bucket, key)));
     const entry = cell.at(-1);
     if (!entry || cell.every(isPermanent)) return;
     if (cell.length > 1) this.#trackWindows(bucket, key, cell, expiresAt);

@@ -28,6 +28,8 @@ export function dependsOnCopy(call: WaitingCall, engine: Engine, isStarting: boo
   // `clear` deletes the keys that it finds in the local copy.
   if (!traits.isWrite || traits.subject === 'prefix') return true;
   if (traits.effect === 'renew' || traits.effect === 'patch' || isConditional(call, engine)) return true;
+  // A `set` of a record changes the fields that differ from the copy.
+  if (policy.mergesFields) return true;
   // An increment returns the sum. After a lag, its wait would slow down a busy counter.
   if (traits.effect === 'increment') return isStarting;
   // Without blind writes, a removal cancels only the writes that this peer has.

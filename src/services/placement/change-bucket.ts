@@ -32,8 +32,9 @@ export async function createBucket(
 ): Promise<BucketDetails> {
   const { engine, placement, catchUp } = caller.services;
   const { policy = 'lww', on = [], shards, replicas, voters = DEFAULT_VOTERS, forward = true } = options;
-  const { usesConsensus } = getPolicy(policy);
+  const { usesConsensus, mergesFields } = getPolicy(policy);
   checkCreateOptions(name, options);
+  if (mergesFields) engine.inspector.requireUpgradedCluster(`the policy '${policy}'`);
   // The config of another member may declare the name. The new bucket would conflict with it there.
   const isDeclaredElsewhere = engine.placement.listCopies(name).length > 0;
   if (placement.find(name).length > 0 || isDeclaredElsewhere) {

@@ -30,7 +30,7 @@ export function planKey(
   replace: boolean,
   now: ReadClock,
 ): KeyPlan | undefined {
-  const visible = filterVisible(cell, now);
+  const visible = filterVisible(policy.resolve(cell), now);
   // An ephemeral key belongs to a live client, so a restore neither replaces nor deletes it.
   const isEphemeral = visible[0]?.meta?.owner !== undefined;
   if (isEphemeral) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;

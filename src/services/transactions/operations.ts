@@ -37,7 +37,7 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
       ),
     access: 'write',
     resource: 'transaction',
-    policies: ['leader', 'lww', 'fww', 'siblings', 'counter'],
+    policies: ['leader', 'lww', 'record', 'fww', 'siblings', 'counter'],
     http: { method: 'POST', path: '/txn' },
     uses: [
       'configuredDefaults',

@@ -28,8 +28,8 @@ const CONSUMER = defineArgument({
 });
 
 const SUPPORTED_POLICIES: Record<'cache' | 'view', readonly Policy['name'][]> = {
-  cache: ['lww', 'leader'],
-  view: ['lww', 'leader', 'fww', 'siblings', 'counter'],
+  cache: ['lww', 'record', 'leader'],
+  view: ['lww', 'record', 'leader', 'fww', 'siblings', 'counter'],
 };
 
 const DEFAULT_HOLD_MS = 86_400_000;

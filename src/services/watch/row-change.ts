@@ -29,12 +29,13 @@ export const isDelete = (row: RowChange): boolean => (row.member ? !row.member.a
  */
 export function toRowChange(
   policy: Policy,
-  { bucket: stored, entry, cell }: Pick<CellUpdate, 'bucket' | 'entry' | 'cell'>,
+  { bucket: stored, entry, cell: storedCell }: Pick<CellUpdate, 'bucket' | 'entry' | 'cell'>,
   now: ReadClock,
   prefix = '',
 ): RowChange | undefined {
   if (isInternalRecordKey(entry.key)) return undefined;
   const bucket = toUserName(stored);
+  const cell = policy.resolve(storedCell);
   if (policy.storesSetMembers) {
     const { key, member: setMember } = splitSetMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
@@ -46,10 +47,10 @@ export function toRowChange(
   if (!key.startsWith(prefix)) return undefined;
   // Lower keys are reserved for the policy's own records.
   if (key < policy.firstKey) return undefined;
-  // In a bucket that supports TTL renewals and invalidations, the key's first stored entry may take
-  // precedence over this write. In that case, the change event carries the version of that entry.
+  // An amendment may lose against the key's first entry, and a record may combine several writes. The change
+  // then carries the version that a read returns.
   const firstEntry = cell[0] ?? entry;
-  const versionSource = policy.hasAmendments ? firstEntry : entry;
+  const versionSource = policy.hasAmendments || policy.mergesFields ? firstEntry : entry;
   // The objects below list their fields explicitly, because an object spread would take longer than the rest
   // of this function.
   const { version, timestamp } = formatWriteId(versionSource);

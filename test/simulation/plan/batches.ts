@@ -55,13 +55,15 @@ export function addBatches(
 export function pad(op: LocalOp, write: BatchedWrite, padding = 0): LocalOp {
   if (write.do !== 'set' || padding === 0) return op;
   const filler = '.'.repeat(padding);
-  return { ...op, value: JSON.stringify(`v${write.n}${filler}`) };
+  const value = JSON.stringify(`v${write.n}${filler}`);
+  const isObject = 'value' in op && op.value?.startsWith('{');
+  return { ...op, value: isObject ? `{"padded":${value}}` : value };
 }
 
 type Batchable = PlanAction & { readonly peer: number; readonly bucket: string } & BatchedWrite;
 
 const isBatchable = (action: PlanAction): action is Batchable =>
-  ['set', 'delete', 'touch', 'invalidate', 'incr', 'sadd', 'srem'].includes(action.do);
+  ['set', 'patch', 'delete', 'touch', 'invalidate', 'incr', 'sadd', 'srem'].includes(action.do);
 
 const renumber = (write: Batchable): Batchable =>
   write.do === 'set' ? { ...write, n: write.n + FIRST_VALUE } : write;

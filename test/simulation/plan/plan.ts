@@ -38,7 +38,7 @@ export type Ttl = 'expired' | 'short' | 'hour' | 'long';
 
 /** A client operation. The `n` field makes each written value unique. */
 export type Write =
-  | { readonly do: 'set'; readonly key: string; readonly n: number }
+  | { readonly do: 'set' | 'patch'; readonly key: string; readonly n: number }
   | { readonly do: 'delete' | 'invalidate'; readonly key: string }
   | { readonly do: 'touch'; readonly key: string; readonly ttl?: Ttl | undefined }
   | { readonly do: 'incr'; readonly key: string; readonly by: number; readonly ttl?: Ttl | undefined }
@@ -53,7 +53,7 @@ export type Write =
 
 export type BatchedWrite = Extract<
   Write,
-  { do: 'set' | 'delete' | 'touch' | 'invalidate' | 'incr' | 'sadd' | 'srem' }
+  { do: 'set' | 'patch' | 'delete' | 'touch' | 'invalidate' | 'incr' | 'sadd' | 'srem' }
 >;
 
 /** Several writes in one commit. */

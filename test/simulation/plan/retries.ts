@@ -20,7 +20,7 @@ export const QUIET_CALLER = 'quiet';
 export const SMALL_LIMIT_BYTES = 16_000;
 const MAX_RETRIES = 3;
 /** The actions that can be retried, because they produce the same request at every peer. */
-const REPEATABLE: readonly string[] = ['set', 'delete', 'touch', 'incr', 'sadd', 'srem'];
+const REPEATABLE: readonly string[] = ['set', 'patch', 'delete', 'touch', 'incr', 'sadd', 'srem'];
 
 type WriteAction = Extract<PlanAction, { readonly bucket: string }>;
 

@@ -70,8 +70,10 @@ export class WorkloadGenerator {
     if (isDelete && policy !== 'fww') return { do: 'delete', key };
     const ttl = TTLS[n % TTLS.length];
     if (policy === 'counter') return { do: 'incr', key, by: random.integer(-3, 9), ttl };
-    if (policy === 'lww' && n % 5 === 1) return { do: 'touch', key, ttl };
-    if (policy === 'lww' && n % 10 === 3) return { do: 'invalidate', key };
+    const hasTtls = policy === 'lww' || policy === 'record';
+    if (hasTtls && n % 5 === 1) return { do: 'touch', key, ttl };
+    if (hasTtls && n % 10 === 3) return { do: 'invalidate', key };
+    if (policy === 'record' && random.float() < 0.5) return { do: 'patch', key, n };
     if (policy === 'siblings' && random.float() < 0.4) return this.#withContext(key, n);
     return { do: 'set', key, n };
   }

@@ -148,6 +148,7 @@ export class ReaderProvider {
     this.#reader = reader;
     this.#tagIndexes = new TagIndexes({
       view: (bucket) => reader.completeView(bucket),
+      policy: (bucket) => this.#engine.bucket(bucket).policy,
       readMemory: () => this.#engine.inspector.resources().memory,
       onLog: this.#onLog,
     });

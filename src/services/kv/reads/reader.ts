@@ -155,7 +155,7 @@ export class Reader {
     const cached = this.#readCache(position);
     if (cached !== undefined) return cached;
     const cell = this.cell(bucket, key);
-    const entry = filterVisible(cell, this.#now).at(-1);
+    const entry = filterVisible(bucket.policy.resolve(cell), this.#now).at(-1);
     const isLarge = entry instanceof FrameEntry && entry.valueBytes >= MIN_ATTACHED_LENGTH;
     if (!isLarge) return this.#readAndCache(bucket, key, position, cell)?.value;
     // The system's page cache returns these bytes almost as fast as the value cache would.
@@ -414,7 +414,7 @@ export class Reader {
     }
     const now = freezeClock(this.#now);
     const isFound = (cell: Cell, wanted: string | undefined): boolean =>
-      isListed(policy, cell, now) && hasTag(cell, wanted);
+      isListed(policy, cell, now) && hasTag(policy, cell, wanted);
     const countSlice = (rest: IndexRange): CountSlice => {
       const candidates = this.#findCandidates(bucket, { ...rest, tag });
       const isCounted = (cell: Cell): boolean => {
@@ -476,7 +476,7 @@ export class Reader {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity, maxVisited);
     for (const cell of cells) {
       const key = getCellKey(cell);
-      const row = hasTag(cell, tag) ? this.#buildRow(bucket.policy, cell, range) : undefined;
+      const row = hasTag(bucket.policy, cell, tag) ? this.#buildRow(bucket.policy, cell, range) : undefined;
       this.#budget?.spend(row?.value.length ?? 0);
       if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
       const hasRoom = row ? page.add(row, key, measureRow(row)) : page.skip(key);

@@ -29,7 +29,7 @@ export interface VisibleValue {
  * because each set member is stored under a separate store key.
  */
 export function readVisibleValue(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
-  const visible = filterVisible(cell, now);
+  const visible = filterVisible(policy.resolve(cell), now);
   const entry = visible.at(-1);
   if (!entry) return undefined;
   if (policy.aggregate) {
@@ -50,7 +50,7 @@ export const isListed = (policy: Policy, cell: Cell, now: ReadClock): boolean =>
 
 /** The same as `readVisibleValue`, without the value. */
 export function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
-  const visible = filterVisible(cell, now);
+  const visible = filterVisible(policy.resolve(cell), now);
   const entry = visible.at(-1);
   const siblings = policy.keepsSiblings ? withoutRestoredCopies(visible).length : 1;
   return entry && { value: '', entry, siblings, expiresAt: findLastExpiry(visible) };

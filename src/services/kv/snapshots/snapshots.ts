@@ -124,7 +124,10 @@ export class Snapshots {
   #createTagFinder(view: SnapshotView): FindTagged {
     return (bucket, tag, range) => {
       const live = this.#source.findTagged(bucket, tag, range);
-      return live && Iterator.from(view.cells(bucket, range, live)).filter((cell) => hasTag(cell, tag));
+      const { policy } = this.#source.bucket(bucket);
+      return (
+        live && Iterator.from(view.cells(bucket, range, live)).filter((cell) => hasTag(policy, cell, tag))
+      );
     };
   }
 

@@ -4,6 +4,7 @@ import { type IndexRange, isInRange } from '../../../model/base/key-range.ts';
 import { ShardedMap } from '../../../model/base/sharded-map.ts';
 import { SortedKeys } from '../../../model/base/sorted-keys.ts';
 import type { Cell } from '../../../model/cell.ts';
+import type { Policy } from '../../../model/policies/policy.ts';
 
 /** Estimated heap bytes, apart from text: of a key, of a tag, of a tag's list, and of one key in such a list. */
 const KEY_BYTES = 24;
@@ -17,8 +18,8 @@ export function getTags(cell: Cell): readonly string[] {
 }
 
 /** Every key passes the test for no tag. */
-export const hasTag = (cell: Cell, tag: string | undefined): boolean =>
-  tag === undefined || getTags(cell).includes(tag);
+export const hasTag = (policy: Policy, cell: Cell, tag: string | undefined): boolean =>
+  tag === undefined || getTags(policy.resolve(cell)).includes(tag);
 
 /**
  * Maps the tags of one bucket to the keys that have them, including expired keys. Call `add` for each stored key,

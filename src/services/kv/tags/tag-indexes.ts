@@ -4,6 +4,7 @@ import type { IndexRange } from '../../../model/base/key-range.ts';
 import type { Cell } from '../../../model/cell.ts';
 import type { MemoryStatus } from '../../../model/memory-state.ts';
 import { toUserName } from '../../../model/placement/stored-names.ts';
+import type { Policy } from '../../../model/policies/policy.ts';
 import type { ChangeList, LogEvent } from '../../../replica/core/inputs-and-effects.ts';
 import type { StoreView } from '../../../replica/state/store-interface.ts';
 import { processHeap } from '../../../runtime/js-heap.ts';
@@ -19,6 +20,7 @@ const REINDEX_AFTER_MS = 600_000;
 export interface TagIndexSource {
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
+  policy(bucket: BucketName): Policy;
   /** Returns `undefined` if the heap is not measured. */
   readMemory(): Pick<MemoryStatus, 'usedBytes' | 'limitBytes'> | undefined;
   readonly onLog: (event: LogEvent) => void;
@@ -106,11 +108,12 @@ export class TagIndexes {
     fromSeq: number,
   ): { readonly visited: number; readonly nextSeq: number | undefined } {
     const view = this.#source.view(bucket);
+    const policy = this.#source.policy(bucket);
     const bytesBefore = index.bytes;
     let visited = 0;
     let nextSeq: number | undefined;
     for (const { key, seq, meta } of view.withMetadata?.(bucket, writerId, fromSeq) ?? []) {
-      if (meta?.tags) index.add(key, view.get(bucket, key));
+      if (meta?.tags) index.add(key, policy.resolve(view.get(bucket, key)));
       visited++;
       if (visited < WRITES_PER_TURN) continue;
       nextSeq = seq + 1;

@@ -35,7 +35,7 @@ export const BULK_DELETE_OPERATIONS: readonly Operation[] = [
     output: ({ reply, count }) => reply(z.strictObject({ count })),
     access: 'write',
     resource: 'range',
-    policies: ['lww', 'leader'],
+    policies: ['lww', 'record', 'leader'],
     http: { method: 'POST', path: '/invalidate' },
     route: routeCount,
     uses: ['kv'],

@@ -52,10 +52,10 @@ export class LoadLeases {
   async grant(name: string, key: string, tags: readonly string[], write: WriteOps): Promise<string> {
     const bucket = this.#engine.bucket(name);
     if (bucket.policy.usesConsensus) return this.#writePlaceholder(bucket, key, tags, write);
-    if (bucket.policy.keepsSiblings) {
+    if (bucket.policy.keepsSiblings || bucket.policy.mergesFields) {
       throw new RumeurError(
         'UNSUPPORTED_BY_POLICY',
-        'getOrSet and leases do not work under the policy "siblings"',
+        `getOrSet and leases do not work under the policy "${bucket.policy.name}"`,
         {
           hint: 'a stale load would survive a concurrent delete: cache in a bucket with the policy "lww" or "leader"',
         },

@@ -21,7 +21,7 @@ export const PATCH_OPERATION: Operation = defineOperation({
   output: ({ reply, written, ackedBy }) => reply(z.strictObject({ ...written, ackedBy })),
   access: 'write',
   resource: 'content',
-  policies: ['lww', 'leader'],
+  policies: ['record', 'lww', 'leader'],
   http: { method: 'PATCH', path: '/key/{key}' },
   uses: ['engine', 'kv', 'storedBytes'],
   route: (call) => {
