@@ -20,7 +20,7 @@ import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-siz
 import type { BucketState } from '../core/bucket-state.ts';
 import { isExhausted } from '../core/hybrid-clock.ts';
 import { readClusterTime, findClockError } from '../core/clock-offset.ts';
-import type { ReplicaCore } from '../core/replica-core.ts';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.ts';
 import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.ts';
 import type { CommitOutcome, LocalWrite, OpResult } from '../core/inputs-and-effects.ts';
@@ -116,7 +116,9 @@ export class LocalWriter {
     for (let write = writes[outcomes.length]; write; write = writes[outcomes.length]) {
       const parts = writes.slice(outcomes.length, outcomes.length + (write.partCount ?? 1)).map(toTextWrite);
       const limitError = hasCaller ? this.#findLimitError(parts) : undefined;
-      const newEntries = write.ops[0]?.idempotencyKey === undefined ? fresh : idempotent;
+      // Writes that are emitted in this turn must stay in one list, because the store keeps their frames in order.
+      const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
+      const newEntries = isDelayed ? idempotent : fresh;
       const outcome = this.#execute(turn, parts, newEntries, rejection ?? limitError);
       if (outcome instanceof RumeurError) outcomes.push(...parts.map(() => outcome));
       else outcomes.push(...outcome);
