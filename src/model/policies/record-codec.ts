@@ -34,6 +34,10 @@ const SEQ_DIGITS = 2;
 /** Returns the object of a stored value. It returns a value without a header as it is. */
 export const stripHeader = (value: string): string => value.slice(value.indexOf(HEADER_END) + 1);
 
+export function readCreationTime(value: string | null): RecordTime | undefined {
+  return value?.includes(HEADER_END) ? value.slice(0, TIME_LENGTH) : undefined;
+}
+
 /** Returns the name of a property of compact JSON, as JSON text. */
 export const readName = (property: string): string => property.slice(0, findClosingQuote(property, 0) + 1);
 

@@ -24,6 +24,7 @@ import {
   formatRecord,
   isBuiltOn,
   parseRecord,
+  readCreationTime,
   readState,
   type StoredRecord,
   toFingerprint,
@@ -85,6 +86,11 @@ export const toCreationInvalidation = (key: string, stamp: Stamp): InvalidateOp 
   key,
   invalidates: { stamp, writerId: '' as WriterId, seq: 0 },
 });
+
+export function isCreatedUpTo({ value }: Entry, stamp: Stamp): boolean {
+  const createdAt = readCreationTime(value);
+  return createdAt !== undefined && createdAt <= toLatestTime(stamp);
+}
 
 /** Other peers may still hold a tombstone that this peer has collected, and the write must supersede it. */
 const findLowerBound = (cell: Cell, { droppedUpTo }: WriterState): Stamp => cell.at(-1)?.stamp ?? droppedUpTo;
@@ -148,9 +154,9 @@ function preparePatch(write: RecordWrite, op: PatchOp): WriteContent {
 function prepareInvalidation(write: RecordWrite, { invalidates }: InvalidateOp): WriteContent | undefined {
   const states = write.cell.flatMap((entry) => readState(entry) ?? []);
   const time = invalidates.stamp === STAMP_ZERO ? NEVER : toLatestTime(invalidates.stamp);
-  const deletesRecord = states.some(({ content }) => content !== undefined && content.createdAt <= time);
-  if (!deletesRecord && write.cell.length <= 1) return undefined;
-  const state = mergeStates(deletesRecord ? [...states, deleteState(NO_RECORD, time)] : states);
+  const isNew = states.every(({ deletedAt }) => deletedAt < time);
+  if (!isNew && write.cell.length <= 1) return undefined;
+  const state = mergeStates([...states, deleteState(NO_RECORD, time)]);
   return state.content ? encode(write, toStoredRecord(state, state.content)) : toTombstone(state);
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Entry } from '../../model/entry.ts';
 import type { RecordContext } from '../../model/policies/policy.ts';
-import { toCreationInvalidation } from '../../model/policies/record.ts';
+import { isCreatedUpTo, toCreationInvalidation } from '../../model/policies/record.ts';
 import { MAX_REMOVALS, type Removal } from '../../model/removal.ts';
 import { nextStamp, STAMP_ZERO, type Stamp } from '../../model/timestamp.ts';
 import type { BucketState } from '../core/bucket-state.ts';
@@ -52,13 +52,15 @@ function findCollectedUpTo({ removals, droppedUpTo }: BucketState, key: string):
 }
 
 /**
- * Deletes a record again if this change of it has arrived after its tombstone was collected. Call it in the turn
- * that applies the change, so that no read shows the record.
+ * Deletes a record again if this change of it has arrived after its tombstone was collected. Call it after
+ * advancing the clock, and before applying the change, so that no read shows the record.
  */
-export function deleteLateRecord(turn: Turn, bucket: BucketState, { key }: Entry): void {
+export function deleteLateRecord(turn: Turn, bucket: BucketState, incoming: Entry): void {
+  const { key } = incoming;
   const removal = findLatestRemoval(bucket.removals, key);
   // A concurrent write may extend the TTL of an expired record.
   if (!removal || removal.expiredAt > 0) return;
+  if (!isCreatedUpTo(incoming, removal.stamp)) return;
   const op = toCreationInvalidation(key, removal.stamp);
   turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
 }

@@ -20,8 +20,8 @@ export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketSt
   const isLate = mayBeLate && turn.get(bucket, op.key).length === 0;
   core.clock.observe(op.stamp);
   invalidateIfCollected(turn, bucket, op);
+  if (bucket.policy.mergesFields) deleteLateRecord(turn, bucket, op);
   const isApplied = turn.apply(bucket, op);
-  if (isApplied && bucket.policy.mergesFields) deleteLateRecord(turn, bucket, op);
   if (!isApplied) core.counters.conflicts++;
   else if (isLate) reportLate(core, turn, bucket, op);
 }
