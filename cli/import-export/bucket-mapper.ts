@@ -108,7 +108,7 @@ export class BucketMapper {
 
 /** Describes the part of a record that a bucket with this policy cannot store, if there is one. */
 function findUnsupported(record: ImportRecord, policy: string): string | undefined {
-  const supportsTags = policy === 'lww' || policy === 'leader';
+  const supportsTags = policy === 'lww' || policy === 'record' || policy === 'leader';
   const supportsExpiry = supportsTags || policy === 'counter';
   if (record.tags !== undefined && !supportsTags) return 'tags';
   if (record.expiresAt !== undefined && !supportsExpiry) return 'an expiry time';

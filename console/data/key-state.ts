@@ -23,7 +23,7 @@ export type KeyWrite = ExplainedValue<'raw'>;
 type Explained = ValueOf<'explain', 'raw'>;
 
 /** Whether the values of a bucket can have a TTL and tags. */
-export const hasMetadata = (policy: string): boolean => policy === 'lww' || policy === 'leader';
+export const hasMetadata = (policy: string): boolean => ['lww', 'record', 'leader'].includes(policy);
 
 /** A snapshot of a key. Its values and its causal context come from the same response. */
 export interface KeyState extends Explained {
