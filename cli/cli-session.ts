@@ -75,6 +75,11 @@ export class CliSession {
     return this.#config !== undefined;
   }
 
+  /** Whether `--url` or the environment names the peer, instead of a config. */
+  get hasUrl(): boolean {
+    return this.#urls.length > 0;
+  }
+
   /** The start of a command line that targets the same peer, such as `rumeur config1`. Used in hints. */
   get self(): string {
     return this.#config === undefined ? PROGRAM_NAME : `${PROGRAM_NAME} ${this.#config}`;

@@ -269,8 +269,7 @@ export const COMMANDS = {
   compact: {
     group: 'diagnostics',
     aliases: [],
-    summary: "reclaims disk space in a stopped peer's data directory",
-    shortSummary: 'reclaims the disk space of a stopped peer',
+    shortSummary: "removes deleted values from a peer's files",
     load: () => import('./commands/compact.ts'),
   },
   reset: {

@@ -104,5 +104,6 @@ export type {
 } from './contract/schemas/lock-and-admin-replies.ts';
 export type { InviteOptions, JoinResult } from './contract/types/invitations.ts';
 export type { NewToken, TokenInfo } from './contract/schemas/lock-and-admin-replies.ts';
+export type { CompactionResult, KeptData } from './contract/schemas/compaction.ts';
 export type { TokenOptions } from './contract/types/tokens.ts';
 export type { MemoryState, MemoryStatus } from './model/memory-state.ts';

@@ -7,6 +7,8 @@ import { ErrorMessage, useAction } from '../base/use-action.tsx';
 import { ConsoleClient } from '../base/client.ts';
 import { Dialog } from '../base/dialog.tsx';
 import type { PageProps } from '../base/route.ts';
+import type { CompactionResult } from '../../src/contract/schemas/compaction.ts';
+import { describeSizes, listCompactionNotes } from '../../src/reporting/describe-compaction.ts';
 import { formatList, pluralize } from '../../src/reporting/format.ts';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
@@ -64,6 +66,7 @@ export function PeerActions({
         {compared && formatComparisons(compared).map((line) => <p key={line}>{line}</p>)}
       </div>
       <ErrorMessage error={action.error} />
+      {directClient && isResponding && <CompactAction key={id} name={name} client={directClient} />}
       {isEvicting && (
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
           <EvictionEffects name={name} />
@@ -71,6 +74,46 @@ export function PeerActions({
             <button class="btn">Keep waiting</button>
             <button class="btn main" onClick={() => action.run(evict)}>
               Evict
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function CompactAction({ name, client }: { readonly name: string; readonly client: ConsoleClient }): VNode {
+  const action = useAction();
+  const [isAsking, setAsking] = useState(false);
+  const [result, setResult] = useState<CompactionResult | undefined>(undefined);
+  const compact = async (): Promise<void> => {
+    setResult(undefined);
+    setResult(await client.call('compact', []));
+  };
+  const lines = result ? [`Compacted: ${describeSizes(result)}`, ...listCompactionNotes(result)] : [];
+  return (
+    <>
+      <div class="actions">
+        <button class="btn small" disabled={action.isBusy} onClick={() => setAsking(true)}>
+          {action.isBusy ? 'Compacting…' : 'Compact…'}
+        </button>
+      </div>
+      <div aria-live="polite">
+        {lines.map((line) => (
+          <p key={line}>{line}</p>
+        ))}
+      </div>
+      <ErrorMessage error={action.error} />
+      {isAsking && (
+        <Dialog title={`Compact ${name}?`} onClose={() => setAsking(false)}>
+          <p class="soft">
+            {name} rewrites its files without deleted, replaced and expired values, and deletes its folder{' '}
+            <code>damaged</code>. It keeps serving meanwhile.
+          </p>
+          <div class="actions">
+            <button class="btn">Cancel</button>
+            <button class="btn main" onClick={() => action.run(compact)}>
+              Compact
             </button>
           </div>
         </Dialog>

@@ -108,6 +108,7 @@ const createAdmin = (guard: CallGuard): Admin => ({
   recoverQuorum: (options) => guard.call('recoverQuorum', [], options),
   checkSync: (options) => guard.call('checkSync', [], options),
   verify: (options) => guard.call('verify', [], options),
+  compact: (options) => guard.call('compact', [], options),
   clusterStatus: (options) => guard.call('clusterStatus', [], options),
   trace: (version, options) => guard.call('trace', [version], options),
   recentMetrics: (options) => guard.call('recentMetrics', [], options),

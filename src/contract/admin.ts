@@ -8,6 +8,7 @@ import type {
   TokenInfo,
 } from './schemas/lock-and-admin-replies.ts';
 import type { BucketComparison, LinkOutcome, PeerInfo, Status, SyncCheck } from './schemas/status.ts';
+import type { CompactionResult } from './schemas/compaction.ts';
 import type { BucketDetails, BucketIdentity } from './schemas/buckets.ts';
 import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.ts';
 import type { VerifyOptions } from './types/verify-options.ts';
@@ -155,6 +156,14 @@ export interface Admin {
    *   that is not connected
    */
   verify(options?: VerifyOptions & AbortOption): Promise<BucketComparison[]>;
+  /**
+   * Removes from the files of the peer every value that was deleted, replaced or expired before the call, and
+   * deletes its folder `damaged`. The peer keeps serving. Call it at each peer: a client calls its first endpoint.
+   * `kept` lists what must stay, such as a deleted key of which an offline member has not heard. The call waits for
+   * the backups that this peer is taking, and changes no backup.
+   * @throws `DISK_FULL`, `DISK_FAILED`; `INVALID_STATE` while the peer recovers from corruption
+   */
+  compact(options?: AbortOption): Promise<CompactionResult>;
   /**
    * Collects the status of all peers. The call takes one round trip to the farthest peer. If a peer does not
    * respond, the call takes one second.

@@ -31,12 +31,15 @@ import { MAX_REMOVALS } from '../model/removal.ts';
 import { Overlay, type LastSeenState } from './overlay/overlay.ts';
 import type { Liveness } from './overlay/failure-detector.ts';
 import type { MemberTable } from './membership/member-table.ts';
+import type { TombstoneCollector } from './membership/tombstone-collector.ts';
+import { RewritePreparation } from './membership/rewrite-preparation.ts';
 import { Membership } from './membership/membership.ts';
 import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.ts';
 import { MemoryPressure } from './core/memory-pressure.ts';
 import { GraftHandler } from './broadcast/graft-handler.ts';
 import { Broadcast } from './broadcast/broadcast.ts';
 import { PauseDetector } from './core/pause-detector.ts';
+import type { Component } from './core/component.ts';
 import { ComponentHost } from './core/component-host.ts';
 import { BucketSharing } from './sync/bucket-sharing.ts';
 import { MessageReceiver } from './sync/message-receiver.ts';
@@ -80,6 +83,8 @@ export interface ReplicaSettings extends ReplicaOptions {
   readonly addresses: number;
   /** Whether this peer lends and borrows writer ids. The caller must then accept delayed write outcomes. */
   readonly reusesWriterIds?: boolean;
+  /** Limits the replica to the work of `compact`. It then dials, announces, elects and moves nothing. */
+  readonly isStopped?: boolean;
   /**
    * Creates the broadcast strategy. Default: Plumtree.
    * @param isFullMesh estimates whether all known peers are connected to each other
@@ -108,6 +113,7 @@ export class Replica {
   readonly #components: ComponentHost;
   readonly #receiver: MessageReceiver;
   readonly #writerReuse: WriterReuse | undefined;
+  readonly #isStopped: boolean;
   #storedWriterId: WriterId;
   #placementVersion = 0;
   /** The wall clock minus the monotonic clock, in the last turn. */
@@ -126,6 +132,7 @@ export class Replica {
     const placement = new PlacementState(() => this.core, settings.buckets);
     const core = openCore(settings, stored, view, new Random(seed), placement);
     this.core = core;
+    this.#isStopped = settings.isStopped ?? false;
     const catalog = core.buckets.get(CATALOG_BUCKET);
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const createStrategy = settings.broadcast ?? plumtree;
@@ -149,7 +156,8 @@ export class Replica {
     this.relay = new Relay(core);
     this.#antiEntropy = new AntiEntropy(core);
     const sharing = new BucketSharing(core);
-    this.#components = new ComponentHost([
+    const writers = createWriters(core, this.raftGroups);
+    const components = [
       this.overlay,
       this.overlay.firstStart,
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
@@ -165,8 +173,7 @@ export class Replica {
       new Repair(core),
       this.#membership,
       new SalvageReplay(core),
-      new RecordRetention(core),
-      new WritePath(core),
+      ...writers,
       new RecordMerger(core, stored),
       ...reuseComponents,
       flood,
@@ -182,7 +189,9 @@ export class Replica {
       new MemoryPressure(core),
       this.deliveryStats,
       ...createTrustReplication(core),
-    ]);
+    ];
+    const whileStopped = [this.#membership.toCollectorOnly(), ...writers];
+    this.#components = new ComponentHost(this.#isStopped ? whileStopped : components);
     this.#receiver = new MessageReceiver(core, this.#components, sharing, flood);
   }
 
@@ -194,6 +203,10 @@ export class Replica {
   /** The cluster members. Garbage collection of tombstones waits for these peers. */
   get members(): MemberTable {
     return this.#membership.members;
+  }
+
+  get collector(): TombstoneCollector {
+    return this.#membership.collector;
   }
 
   /** Which peers are suspected or down. */
@@ -292,7 +305,8 @@ export class Replica {
       writerId: core.writerId === oldWriterId ? undefined : core.writerId,
       writerHistory: core.writerHistory.takeChanges(core.writerId),
       generation: core.generation === oldGeneration ? undefined : core.generation,
-      addresses: core.addresses.takeChanges(),
+      // The config with which a stopped peer is compacted may list other seeds.
+      addresses: this.#isStopped ? undefined : core.addresses.takeChanges(),
     });
     const antiEntropy = this.#antiEntropy;
     if (effects.persist && antiEntropy.followsCommits) antiEntropy.beforeCommit(effects.persist);
@@ -314,6 +328,13 @@ export class Replica {
     return input.messages.some((message) => this.#receiver.decodeAhead(message));
   }
 }
+
+/** The components that change the store also while the peer is stopped. */
+const createWriters = (core: ReplicaCore, raftGroups: Replica['raftGroups']): Component[] => [
+  new RecordRetention(core),
+  new WritePath(core),
+  new RewritePreparation(core, () => raftGroups.values().map(({ context }) => context.log)),
+];
 
 function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void {
   const { tables, buckets, addresses } = core;

@@ -4,7 +4,9 @@ import { CATALOG_BUCKET, WRITERS_BUCKET } from '../model/base/ids.ts';
 import type { Config } from '../config/config.ts';
 import { isDnsEntry } from '../config/dns-peers.ts';
 import type { StoredState, StoreView } from '../replica/state/store-interface.ts';
-import { Replica } from '../replica/replica.ts';
+import { Replica, type ReplicaSettings } from '../replica/replica.ts';
+import type { CompactionResult } from '../contract/schemas/compaction.ts';
+import type { ClusterAccess } from './compaction.ts';
 import { processHeap } from './js-heap.ts';
 import type { ReplicaLoop } from './replica-loop.ts';
 import type { AdvertisedAddress } from '../net/advertised-address.ts';
@@ -38,6 +40,8 @@ export interface Incarnation {
   readonly loop: ReplicaLoop | undefined;
   /** Provides the memory status. Absent while the store is read-only. */
   readonly memory?: { readonly status: MemoryStatus };
+  /** See `Engine.compact`. Absent while the store is not writable. */
+  compact?(cluster: ClusterAccess): Promise<CompactionResult>;
   /** See `Store.flushMs`. */
   readonly flushMs?: number | undefined;
   /** Why this incarnation does not accept writes; `undefined` if it does. */
@@ -66,6 +70,7 @@ export function createReplica(
   { config, ownAddress, trustStore }: IncarnationOptions,
   stored: StoredState,
   view: StoreView,
+  overrides?: Pick<ReplicaSettings, 'buckets' | 'isStopped' | 'reusesWriterIds'>,
 ): Replica {
   const settings = {
     ...config,
@@ -89,6 +94,7 @@ export function createReplica(
     version: VERSION,
     reusesWriterIds: true,
     durable: config.storage !== 'memory' && !config.temporary,
+    ...overrides,
     // The URL is a getter because a shared HTTP server may start listening later. Links that open after the
     // server has started then advertise its URL.
     get url() {

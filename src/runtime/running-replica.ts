@@ -9,6 +9,8 @@ import type { Store, StoreSizes } from '../storage/store-types.ts';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.ts';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.ts';
 import { type StoreHandle, type Incarnation, type IncarnationOptions, createReplica } from './incarnation.ts';
+import type { CompactionResult } from '../contract/schemas/compaction.ts';
+import { type ClusterAccess, compact } from './compaction.ts';
 import type { SalvageResult } from './disk-failure-messages.ts';
 import { processHeap } from './js-heap.ts';
 import { type LoopOptions, ReplicaLoop } from './replica-loop.ts';
@@ -37,12 +39,18 @@ export class RunningReplica implements Incarnation {
   readonly handle: StoreHandle;
   readonly memory: MemoryMonitor;
   readonly #storage: Store;
+  readonly #wallClock: () => number;
+  /** Settles when the compactions that have started are over. */
+  #compacted: Promise<unknown> = Promise.resolve();
+  /** The compaction that has not started yet. All calls share it until it does. */
+  #nextCompaction: Promise<CompactionResult> | undefined;
   readonly #transport: Transport | undefined;
 
   /** Starts dialling and accepting links. */
   constructor(storage: Store, handle: StoreHandle, options: RunningReplicaOptions) {
     const { config } = options;
     this.#storage = storage;
+    this.#wallClock = options.wallClock;
     this.handle = handle;
     this.replica = createReplica(options, storage.initial, storage.view);
     this.memory = new MemoryMonitor(storage, {
@@ -101,6 +109,19 @@ export class RunningReplica implements Incarnation {
 
   sizes(): StoreSizes | undefined {
     return this.#storage.sizes();
+  }
+
+  compact(cluster: ClusterAccess): Promise<CompactionResult> {
+    if (this.#nextCompaction) return this.#nextCompaction;
+    // A compaction that is running may have passed the data that this caller has deleted.
+    const next = this.#compacted.then(() => {
+      this.#nextCompaction = undefined;
+      const { replica, loop } = this;
+      return compact({ replica, loop, store: this.#storage, wallClock: this.#wallClock, cluster });
+    });
+    this.#nextCompaction = next;
+    this.#compacted = Promise.allSettled([next]);
+    return next;
   }
 
   /** Processes all queued events, then sends a goodbye message on every link. */

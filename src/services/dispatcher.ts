@@ -20,6 +20,7 @@ import { ALLOW_ALL } from './auth/allow-all.ts';
 import { AUTH_OPERATIONS } from './auth/operations.ts';
 import { BACKUP_OPERATIONS } from './backup/operations.ts';
 import { CLUSTER_OPERATIONS } from './cluster/operations.ts';
+import { COMPACTION_OPERATIONS } from './compaction/operations.ts';
 import { CONSENSUS_OPERATIONS } from './consensus/operations.ts';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.ts';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.ts';
@@ -63,6 +64,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...WATCH_OPERATIONS,
   ...PUBSUB_OPERATIONS,
   ...CLUSTER_OPERATIONS,
+  ...COMPACTION_OPERATIONS,
   ...STATUS_OPERATIONS,
   ...BACKUP_OPERATIONS,
   ...AUTH_OPERATIONS,

@@ -20,6 +20,7 @@ export function* loadStoredState(
       gcWatermark: gcWatermark.clone(),
       recentWriters: recentWriters.newest(Infinity),
       droppedUpTo,
+      policy: metadata.policy,
       removals: state.removals.get(name),
       ...counts,
       findSiblingCells: () => index.siblingCells(name),

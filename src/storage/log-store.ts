@@ -1,9 +1,10 @@
-import { assert, type RumeurError } from '../model/base/errors.ts';
+import { assert, RumeurError } from '../model/base/errors.ts';
 import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.ts';
 import { toDiskError } from './disk-errors.ts';
 import type { Log } from './log/log.ts';
 import type { FileSystem } from './log/file-system.ts';
 import { Salvage } from './log/salvage.ts';
+import type { ObsoleteFiles } from './obsolete-files.ts';
 import { runCooperatively } from './run-cooperatively.ts';
 import type { Provenance, Store, StoreSizes } from './store-types.ts';
 
@@ -22,6 +23,8 @@ export interface LogStoreOptions {
   readonly initial: StoredState;
   /** The data directory, or `undefined` for a store in memory. */
   readonly directory: string | undefined;
+  /** Absent for a store in memory. The simulator runs this class in a browser, so it imports no file functions. */
+  readonly obsoleteFiles?: ObsoleteFiles | undefined;
 }
 
 /** Implements `Store` on top of a `Log`. Adds promises and the background timers. */
@@ -31,6 +34,7 @@ export class LogStore implements Store {
   readonly #log: Log;
   readonly #fs: FileSystem;
   readonly #directory: string | undefined;
+  readonly #obsoleteFiles: ObsoleteFiles | undefined;
   readonly #release: (isClean: boolean) => Promise<void>;
   readonly #listeners: ((error: RumeurError) => void)[] = [];
   readonly #pendingRejects = new Set<(error: RumeurError) => void>();
@@ -38,12 +42,14 @@ export class LogStore implements Store {
   #fileCheckTimer: NodeJS.Timeout | undefined;
   #failure: RumeurError | undefined;
   #closing: Promise<void> | undefined;
+  /** Whether `eraseObsolete` has waited for a file since the last file check. */
+  #isDeletionAwaited = false;
 
   /** @param release closes the files and unlocks the directory */
   constructor(
     log: Log,
     fs: FileSystem,
-    { provenance, initial, directory }: LogStoreOptions,
+    { provenance, initial, directory, obsoleteFiles }: LogStoreOptions,
     release: (isClean: boolean) => Promise<void>,
   ) {
     this.#log = log;
@@ -51,6 +57,7 @@ export class LogStore implements Store {
     this.provenance = provenance;
     this.initial = initial;
     this.#directory = directory;
+    this.#obsoleteFiles = obsoleteFiles;
     this.#release = release;
     this.#scheduleFileCheck();
   }
@@ -161,6 +168,30 @@ export class LogStore implements Store {
     }
   }
 
+  async checkSpaceToCompact(): Promise<void> {
+    await this.#obsoleteFiles?.checkFreeSpace(Math.ceil(this.#log.compactionBytes));
+  }
+
+  async eraseObsolete(): Promise<{ damagedFiles: number }> {
+    const last = this.#log.activeSegment;
+    await this.compact();
+    this.#throwIfEnded();
+    const damagedFiles = await this.#obsoleteFiles?.erase(last, (segments) => {
+      this.#throwIfEnded();
+      this.#isDeletionAwaited = true;
+      return segments.some((segment) => this.#log.index.isPinned(segment));
+    });
+    return { damagedFiles: damagedFiles ?? 0 };
+  }
+
+  #throwIfEnded(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing === undefined) return;
+    throw new RumeurError('CLOSED', 'the peer has stopped before the compaction was complete', {
+      hint: 'no data is lost; compact it again',
+    });
+  }
+
   /**
    * Schedules the next check that the log's files still exist. Only one check runs at a time, so that a hung
    * disk cannot tie up the whole thread pool.
@@ -170,7 +201,8 @@ export class LogStore implements Store {
       const isRunning = await this.#log.checkFilesExist();
       if (!isRunning) return;
       this.#scheduleFileCheck();
-      this.#log.reclaimSpace();
+      this.#log.reclaimSpace({ isAwaited: this.#isDeletionAwaited });
+      this.#isDeletionAwaited = false;
     };
     this.#fileCheckTimer = setTimeout(() => void check(), FILE_CHECK_INTERVAL_MS).unref();
   }

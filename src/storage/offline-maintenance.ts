@@ -14,42 +14,9 @@ import type { FileSystem } from './log/file-system.ts';
 import { RecordReader } from './log/record-codec.ts';
 import { type ReplayResult, Replay } from './log/replay.ts';
 import { segmentFileName } from './log/segment-frame-source.ts';
-import { openStore } from './open-store.ts';
 import { runCooperatively } from './run-cooperatively.ts';
-import type { StoreSizes } from './store-types.ts';
-import type { CopyRule } from '../model/copy-answers.ts';
 
 /* Maintenance of the data directory of a stopped peer. */
-
-export interface CompactionResult {
-  readonly before: StoreSizes;
-  readonly after: StoreSizes;
-}
-
-/**
- * Rewrites the current writes, and frees the disk space of all obsolete data. The peer keeps its peer id and
- * writer id, unless the store is a copy.
- * @throws RumeurError `IN_USE` if the peer is running; `CONFIG_INVALID` if there is no store, or a copy
- *   without `ifCopied`; `DISK_FULL` or `DISK_FAILED`, which leave the data unchanged
- */
-export async function compactStore(
-  directory: string,
-  newId: () => string,
-  copyRule: CopyRule = {},
-): Promise<CompactionResult> {
-  await checkIsStore(directory);
-  const store = await openStore({ directory, newId, ...copyRule });
-  const before = store.sizes();
-  const writable = await store.begin();
-  try {
-    await writable.compact();
-    const after = writable.sizes();
-    if (!before || !after) throw new RumeurError('INTERNAL', 'the store on disk reported no size');
-    return { before, after };
-  } finally {
-    await writable.close();
-  }
-}
 
 /** A corrupt position in a file. */
 interface StoreProblem {
@@ -185,7 +152,8 @@ function buildReport({ index, state }: ReplayResult): Record<string, BucketRepor
   return Object.fromEntries(buckets);
 }
 
-async function checkIsStore(directory: string): Promise<void> {
+/** @throws RumeurError `CONFIG_INVALID` if the directory has no segment */
+export async function checkIsStore(directory: string): Promise<void> {
   const found = await stat(directory).catch(() => undefined);
   const isDirectory = found?.isDirectory() ?? false;
   const names = isDirectory ? new DiskFileSystem(directory).list() : [];

@@ -13,6 +13,7 @@ import {
 import { lockDirectory } from './lock/directory-lock.ts';
 import { CorruptionError } from './log/corruption-error.ts';
 import { DiskFileSystem, waitUntilReadable } from './log/disk-file-system.ts';
+import { ObsoleteFiles } from './obsolete-files.ts';
 import { flushDirectory } from './optional-file-features.ts';
 import { Log } from './log/log.ts';
 import { MemoryFileSystem } from './log/memory-file-system.ts';
@@ -207,6 +208,7 @@ class ReadableLog implements ReadableStore {
       if (isClean) await replaceInodeMarker(directory);
       await this.#setup.release();
     };
+    const obsoleteFiles = directory === undefined ? undefined : new ObsoleteFiles(directory);
     return new Promise((resolve, reject) => {
       let store: LogStore | undefined;
       const failed = (thrown: unknown, isUnreliable: boolean): RumeurError => {
@@ -218,7 +220,7 @@ class ReadableLog implements ReadableStore {
         return error;
       };
       const log = new Log(this.#fs, this.#found, ids, { failed }, () => {
-        store = new LogStore(log, this.#fs, { provenance, initial, directory }, release);
+        store = new LogStore(log, this.#fs, { provenance, initial, directory, obsoleteFiles }, release);
         onBegun?.();
         resolve(store);
       });

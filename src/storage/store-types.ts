@@ -111,6 +111,14 @@ export interface Store {
    * compaction. Calling `close` stops the compaction early.
    */
   compact(): Promise<void>;
+  /** @throws RumeurError `DISK_FULL` if a compaction would probably fill the disk, which stops all writes */
+  checkSpaceToCompact(): Promise<void>;
+  /**
+   * Like `compact`, but resolves only when no file holds a write that was obsolete at the call. It waits for open
+   * snapshots, and deletes the segments in the folder `damaged`. No salvage may be pending.
+   * @throws RumeurError `DISK_FULL`, `DISK_FAILED`, `CLOSED`
+   */
+  eraseObsolete(): Promise<{ readonly damagedFiles: number }>;
   /** Flushes, marks the store as cleanly closed and releases it. A second call does nothing. */
   close(): Promise<void>;
 }

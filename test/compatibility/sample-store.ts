@@ -8,7 +8,7 @@ import type { Entry } from '../../src/model/entry.ts';
 import type { PolicyName } from '../../src/model/policies/policy.ts';
 import { newId } from '../../src/runtime/new-id.ts';
 import { type LogRecord, RecordReader } from '../../src/storage/log/record-codec.ts';
-import { compactStore } from '../../src/storage/offline-maintenance.ts';
+import { compactStore } from '../tools/compact-store.ts';
 import { eventually } from '../tools/eventually.ts';
 import { REPOSITORY } from './golden-files.ts';
 

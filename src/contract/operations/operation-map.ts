@@ -223,6 +223,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   explain: Call<[key: string], Shared<'bucket' | 'maxValueBytes' | 'raw' | 'consistency'>, ExplainedKey<E>>;
   trace: Call<[version: string], Shared<'bucket'> & { shard?: number }, Schemas.Trace>;
   recentMetrics: Call<[], NoOptions, Schemas.RecentMetrics>;
+  compact: Call<[], NoOptions, Schemas.CompactionResult>;
   fault: Call<[fault: Fault], NoOptions, Schemas.DemoTopology>;
 
   // Backups

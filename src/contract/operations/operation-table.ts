@@ -185,6 +185,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   explain: read('admin', NO_JWT, 'consistency', 1),
   trace: read('admin', NO_JWT),
   recentMetrics: read('admin', NO_JWT),
+  compact: { ...write('peer', NO_JWT), isLong: true },
   fault: write('peer', NO_JWT),
 
   startBackup: write('peer', NO_JWT),

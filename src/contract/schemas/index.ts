@@ -6,6 +6,7 @@ export * from './lock-and-admin-replies.ts';
 export * from './shared-reply-fields.ts';
 export * from './buckets.ts';
 export * from './clients.ts';
+export * from './compaction.ts';
 export * from './kv-replies.ts';
 export * from './diagnostics.ts';
 export * from './status.ts';

@@ -295,6 +295,12 @@ export class RaftLog {
     });
   }
 
+  /** Removes the committed frames from the store. They would otherwise stay until the next append. */
+  discardCommitted(turn: Turn): void {
+    if (this.uncommitted.length === this.#uncommitted.length) return;
+    turn.putRaftLogChange({ bucket: this.bucket.name, keepAfterSeq: this.commitIndex, appended: [] });
+  }
+
   /** Takes a voter id that is not among the voters. */
   yieldVote(turn: Turn): void {
     this.voterId = toYieldedVoterId(this.#core.self.peer, this.#core.random.id());

@@ -100,6 +100,13 @@ export type ReplicaInput =
    * peer.
    */
   | { readonly kind: 'evict'; readonly request: number; readonly target: string }
+  /**
+   * Collects every tombstone and expired value that GC consent allows, and replies then. The values that have
+   * expired by `expiredUpTo` need no further retention.
+   */
+  | { readonly kind: 'collect'; readonly request: number; readonly expiredUpTo: number }
+  /** Removes the removal histories and the committed Raft entries from the store's metadata. */
+  | { readonly kind: 'prepareRewrite'; readonly request: number }
   /** Moves this peer's shards to other peers. It stays a member, and serves each shard until it has moved. */
   | { readonly kind: 'vacate' }
   /** Starts this peer's decommission: it stops counting for quorums and tombstone collection. */

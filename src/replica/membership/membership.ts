@@ -31,12 +31,12 @@ const FIRST_CHECK_MS = 3_600_000;
 export class Membership implements Component {
   readonly name = 'membership';
   readonly members: MemberTable;
+  readonly collector: TombstoneCollector;
   readonly #core: ReplicaCore;
   readonly #sync: MembershipSync;
   readonly #publisher: DurableWatermarkPublisher;
   /** When to check for stale announcements next. */
   #checkAt: number | undefined;
-  readonly #collector: TombstoneCollector;
   readonly #replaced: ReplacedMembers;
   readonly #departed: DepartedMembers;
   readonly handlers: MessageHandlers;
@@ -59,7 +59,7 @@ export class Membership implements Component {
     core.members = members;
     this.#sync = sync;
     this.#publisher = publisher;
-    this.#collector = new TombstoneCollector(core, members, sync, publisher);
+    this.collector = new TombstoneCollector(core, members, sync, publisher);
     this.#replaced = new ReplacedMembers(core, members, sync);
     this.handlers = {
       roster: (turn, link, message) => sync.onRoster(turn, link, message),
@@ -70,6 +70,7 @@ export class Membership implements Component {
         const banned = evict(core, members, turn, target);
         sync.publish(turn, banned);
       }),
+      collect: (turn, { request, expiredUpTo }) => this.collector.requestScan(turn, request, expiredUpTo),
       vacate: (turn) => publisher.onCopiesChanged(turn.now),
       retire: (turn) => retirement.retire(turn),
       evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
@@ -91,7 +92,7 @@ export class Membership implements Component {
       },
       bucketOpened: (turn) => publisher.onCopiesChanged(turn.now),
       bucketClosed: (turn, { bucket }) => {
-        this.#collector.forget(bucket);
+        this.collector.forget(bucket);
         publisher.onBucketClosed(turn, bucket);
       },
       copyChanged: (turn) => publisher.onCopiesChanged(turn.now),
@@ -114,7 +115,17 @@ export class Membership implements Component {
     if (this.#core.isRecovered) this.#publisher.wake(turn);
     this.#evictStale(turn);
     this.#replaced.wake(turn);
-    if (this.#core.isRecovered) this.#collector.wake(turn);
+    if (this.#core.isRecovered) this.collector.wake(turn);
+  }
+
+  /** Returns a component that only collects tombstones. It neither announces this peer nor evicts others. */
+  toCollectorOnly(): Component {
+    return {
+      name: this.name,
+      inputs: { collect: this.inputs.collect } as InputHandlers,
+      wake: (turn) => this.collector.wake(turn),
+      nextWakeAt: (now) => this.collector.nextWakeAt(now),
+    };
   }
 
   /** Evicts the members that have announced nothing for `evictAfterMs`, and reclaims their records later. */
@@ -149,6 +160,6 @@ export class Membership implements Component {
     const checkAt = this.members.size > 0 ? scheduledAt : Infinity;
     const first = Math.min(this.#sync.nextWakeAt(), checkAt, this.#replaced.dueAt);
     if (!this.#core.isRecovered) return first;
-    return Math.min(first, this.#publisher.nextWakeAt(), this.#collector.nextWakeAt(now));
+    return Math.min(first, this.#publisher.nextWakeAt(), this.collector.nextWakeAt(now));
   }
 }

@@ -2,7 +2,7 @@ import type { Entry } from '../../model/entry.ts';
 import { isRelease, RECREATION_WINDOW_MS } from '../../model/ephemeral-keys.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { pairs } from '../../model/base/intervals.ts';
-import { isSystemBucket, WRITERS_BUCKET } from '../../model/base/ids.ts';
+import { isSystemBucket, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.ts';
 import { isPlaceholder, PLACEHOLDER_RETENTION_MS } from '../../model/consensus/load-placeholder.ts';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.ts';
 import { toRemoval } from '../../model/removal.ts';
@@ -49,6 +49,22 @@ interface Progress {
   readonly fullScanAt: number;
 }
 
+/** What tombstone collection waits for in one bucket. */
+export interface Consent {
+  /** The announced vector of each other member. It is `undefined` if this peer lacks one of those writes. */
+  readonly announcements: ReadonlyMap<PeerId, VersionVector | undefined>;
+  readonly holds: readonly ConsumerHold[];
+}
+
+/** A scan of all tombstones that `compact` waits for. */
+interface RequestedScan {
+  readonly request: number;
+  /** The values that have expired by this time need not wait for `MIN_RETENTION_MS`. */
+  readonly expiredUpTo: number;
+  /** The buckets that it has not finished. */
+  readonly buckets: Set<BucketState>;
+}
+
 /**
  * Garbage-collects a tombstone once two conditions hold (rule "GC consent" in docs/internals/replication.md).
  * First, every member has announced that it has the tombstone on disk. Second, this peer has every write that
@@ -69,6 +85,7 @@ export class TombstoneCollector {
   /** The buckets with a scan in progress. */
   readonly #due = new Set<BucketState>();
   #scanAt = 0;
+  #requested: RequestedScan | undefined;
 
   constructor(
     core: ReplicaCore,
@@ -89,6 +106,7 @@ export class TombstoneCollector {
    */
   wake(turn: Turn): void {
     this.#horizon.observe(turn);
+    this.#replyIfDone(turn);
     if (turn.now >= this.#scanAt) {
       this.#scanAt = turn.now + this.#publisher.getIntervalMs() / SCANS_PER_ANNOUNCEMENT;
       for (const bucket of this.#core.buckets.values()) {
@@ -98,12 +116,56 @@ export class TombstoneCollector {
     for (const bucket of this.#due) {
       if (turn.hasWritten) return;
       const hasMore = this.#sweep(turn, bucket);
-      if (!hasMore) this.#due.delete(bucket);
+      if (!hasMore) this.#finishScan(bucket);
     }
   }
 
+  /** Scans all buckets from the start, and replies when that is done. */
+  requestScan(turn: Turn, request: number, expiredUpTo: number): void {
+    // The caller has given up on the earlier request.
+    if (this.#requested) turn.reply(this.#requested.request, { kind: 'done' });
+    const buckets = [...this.#core.buckets.values()].filter(({ collectable }) => collectable > 0);
+    this.#requested = { request, expiredUpTo, buckets: new Set(buckets) };
+    this.#progress.clear();
+    for (const bucket of buckets) this.#startScan(turn, bucket);
+  }
+
+  #finishScan(bucket: BucketState): void {
+    this.#due.delete(bucket);
+    this.#requested?.buckets.delete(bucket);
+  }
+
+  #replyIfDone(turn: Turn): void {
+    if (this.#requested?.buckets.size !== 0) return;
+    turn.reply(this.#requested.request, { kind: 'done' });
+    this.#requested = undefined;
+  }
+
+  /** How long a member can take to announce a tombstone, in milliseconds. */
+  get announcementIntervalMs(): number {
+    return this.#publisher.getIntervalMs();
+  }
+
+  /** Returns the time up to which values have expired by every known clock, in milliseconds since 1970. */
+  readExpiredEverywhere(times: ClockReading): number {
+    return this.#horizon.read(times, this.#hasOtherPeers, 0);
+  }
+
+  get #hasOtherPeers(): boolean {
+    return this.#core.members.hasOthers || this.#core.links.size > 0;
+  }
+
+  readConsent(bucket: BucketState, times: ClockReading): Consent {
+    const announcements = new Map<PeerId, VersionVector | undefined>();
+    for (const [{ peer }, vector] of this.#members.listAnnouncedVectors(bucket.name)) {
+      if (peer === this.#core.self.peer) continue;
+      announcements.set(peer, vector.within(bucket.vector) ? vector : undefined);
+    }
+    return { announcements, holds: this.#listHolds(times, bucket) };
+  }
+
   nextWakeAt(now: number): number {
-    if (this.#due.size > 0) return now;
+    if (this.#due.size > 0 || this.#requested) return now;
     for (const { collectable } of this.#core.buckets.values()) {
       if (collectable > 0) return this.#scanAt;
     }
@@ -112,7 +174,7 @@ export class TombstoneCollector {
 
   forget(bucket: BucketState): void {
     this.#progress.delete(bucket);
-    this.#due.delete(bucket);
+    this.#finishScan(bucket);
   }
 
   #startScan({ now }: Turn, bucket: BucketState): void {
@@ -139,7 +201,9 @@ export class TombstoneCollector {
     // A running delta may still deliver a value that its source has deleted. Only a member announces that value.
     const source = bucket.activeSync?.link.hello?.peer;
     if (source && !announcements.some(([{ peer }]) => peer === source)) return undefined;
-    const announced = announcements.map(([, vector]) => vector);
+    // The log stores a collection after its tombstone, so a requested scan need not wait for this peer's announcement.
+    const self = this.#requested ? this.#core.self.peer : undefined;
+    const announced = announcements.map(([{ peer }, vector]) => (peer === self ? bucket.vector : vector));
     const hasNoMembers = announced.length === 0;
     const vectors = hasNoMembers ? this.#listRemoteVectors(bucket) : announced;
     // A write that this peer lacks could arrive later and resurrect a key.
@@ -168,11 +232,11 @@ export class TombstoneCollector {
   }
 
   /** Lists the holds of the bucket's durable consumers. */
-  #listHolds(turn: Turn, { name }: BucketState): ConsumerHold[] {
+  #listHolds(times: ClockReading, { name }: BucketState): ConsumerHold[] {
     // Every hold has a TTL, so a count of 0 means no holds.
     if (!this.#core.buckets.get(WRITERS_BUCKET)?.collectable) return [];
     const cells = this.#core.view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(name) });
-    return parseHolds(cells, turn.wall + getClockOffset(this.#core, turn));
+    return parseHolds(cells, times.wall + getClockOffset(this.#core, times));
   }
 
   #listRemoteVectors(bucket: BucketState): VersionVector[] {
@@ -189,9 +253,9 @@ export class TombstoneCollector {
     let scanned = 0;
     let dropped = 0;
     let upTo = bucket.droppedUpTo;
-    const hasOtherPeers = this.#core.members.hasOthers || this.#core.links.size > 0;
-    const horizon = this.#horizon.read(turn, hasOtherPeers);
-    const expiredUpTo = Math.min(horizon, collectable.heldAfter);
+    const horizon = this.#horizon.read(turn, this.#hasOtherPeers);
+    const requestedUpTo = this.#requested?.expiredUpTo ?? -Infinity;
+    const expiredUpTo = Math.min(Math.max(horizon, requestedUpTo), collectable.heldAfter);
     for (const row of this.#scanCandidates(bucket, progress, collectable)) {
       scanned++;
       if (scanned > MAX_SCANNED_PER_TURN) break;
@@ -232,6 +296,8 @@ export class TombstoneCollector {
   /** Returns `false` if the tombstone must be kept until a later scan. */
   #tryRemove(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
     if (this.#isAwaited(bucket, tombstone)) return false;
+    // Each entry of a record affects its merge, which soon replaces them all.
+    if (bucket.policy.mergesFields && turn.get(bucket, tombstone.key).length > 1) return false;
     // The entries that the tombstone hides must not become visible without it.
     const hidesNothing = invalidateShadowedBy(turn, bucket, tombstone);
     if (!hidesNothing) return false;
@@ -317,7 +383,7 @@ export class ExpiryHorizon {
    * @param hasOtherMembers whether the cluster has other peers, whose clocks could disagree with the local
    *   clock
    */
-  read(times: ClockReading, hasOtherMembers: boolean): number {
+  read(times: ClockReading, hasOtherMembers: boolean, retentionMs = MIN_RETENTION_MS): number {
     const offset = getClockOffset(this.#core, times);
     // The local clock is wrong.
     if (Math.abs(offset) > this.#core.options.maxClockDriftMs) return -Infinity;
@@ -327,7 +393,7 @@ export class ExpiryHorizon {
     if (offsets.length === 0 && hasOtherMembers) return medianCutoff;
     const slowestPeerTime = times.wall + Math.min(0, ...offsets);
     const timeWithoutJumps = times.now + this.#baseline.gap;
-    const slowestCutoff = Math.min(slowestPeerTime, timeWithoutJumps) - MIN_RETENTION_MS;
+    const slowestCutoff = Math.min(slowestPeerTime, timeWithoutJumps) - retentionMs;
     return Math.max(medianCutoff, slowestCutoff);
   }
 }

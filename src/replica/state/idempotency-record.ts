@@ -119,6 +119,13 @@ export function decodeRecord(entry: Entry | undefined): IdempotencyRecord | unde
   return { fingerprint: stored.fingerprint, outcome: new RumeurError(code, message, stored.error) };
 }
 
+/** Whether a record keeps the text of an error, which can name a key. Other records keep only versions and numbers. */
+export function storesErrorMessage(entry: Entry): boolean {
+  const record = decodeRecord(entry);
+  if (record?.outcome instanceof RumeurError) return true;
+  return record?.transaction !== undefined && 'invalid' in record.transaction.verdict;
+}
+
 export const createKeyReusedError = (): RumeurError =>
   invalidArgument(
     'this idempotency key was already used for a different request',

@@ -27,6 +27,8 @@ export class RemovalHistory {
   /** The values of `count` and `forgotten` when the history was last stored. */
   #storedCount: number;
   #storedForgotten: ForgottenRemovals | undefined;
+  /** The first `count` removals stay in memory. For the store and for other peers, they are `forgotten`. */
+  #memoryOnly: { readonly count: number; readonly forgotten: ForgottenRemovals } | undefined;
 
   /** @param gcWatermark the bucket's GC watermark, which the caller keeps up to date */
   constructor(gcWatermark: VersionVector, stored?: RemovalList) {
@@ -47,6 +49,16 @@ export class RemovalHistory {
   /** The number of remembered removals. */
   get size(): number {
     return this.#list.length;
+  }
+
+  /** The number of remembered removals that the store has too. */
+  get storedSize(): number {
+    return Math.min(this.size, this.count - this.memoryOnlyCount);
+  }
+
+  /** The value of `count` at the last `keepOnlyInMemory`. */
+  get memoryOnlyCount(): number {
+    return this.#memoryOnly?.count ?? 0;
   }
 
   /** The number of removals that this object has ever held. */
@@ -75,16 +87,31 @@ export class RemovalHistory {
     this.#list.push(removal);
     if (this.#list.length < MAX_REMOVALS) return;
     const trimmed = this.#list.splice(0, TRIMMED_REMOVALS);
-    this.#forgotten = this.#summarize(trimmed);
+    this.#forgotten = this.#summarize(trimmed, this.#forgotten);
     this.#trimmedCount += TRIMMED_REMOVALS;
   }
 
   /** Records that the bucket covers removals whose keys this peer never knew. */
-  addForgotten({ dots, expiredUpTo }: ForgottenRemovals): void {
-    if (dots.size === 0) return;
-    const all = this.#forgotten.dots.clone();
-    all.merge(dots);
-    this.#forgotten = { dots: all, expiredUpTo: Math.max(expiredUpTo, this.#forgotten.expiredUpTo) };
+  addForgotten(added: ForgottenRemovals): void {
+    if (added.dots.size > 0) this.#forgotten = mergeForgotten(this.#forgotten, added);
+  }
+
+  /**
+   * Keeps the keys of the present removals out of the store and out of deltas. The feeds of this peer still report
+   * them, until it restarts.
+   */
+  keepOnlyInMemory(): void {
+    const removals = this.after(this.memoryOnlyCount);
+    this.#memoryOnly = {
+      count: this.count,
+      forgotten: this.#summarize(removals, this.#getSharedForgotten()),
+    };
+    this.#storedForgotten = undefined;
+  }
+
+  /** Returns what the store and other peers must treat as forgotten. */
+  #getSharedForgotten(): ForgottenRemovals {
+    return this.#memoryOnly ? mergeForgotten(this.#forgotten, this.#memoryOnly.forgotten) : this.#forgotten;
   }
 
   /**
@@ -93,10 +120,11 @@ export class RemovalHistory {
    */
   select(claims: VersionVector, known?: VersionVector): RemovalList | undefined {
     if (!claims.overlaps(this.#gcWatermark)) return undefined;
-    const removals = this.#list.filter((removal) => claims.covers(removal) && !known?.covers(removal));
+    const shared = this.after(this.memoryOnlyCount);
+    const removals = shared.filter((removal) => claims.covers(removal) && !known?.covers(removal));
     // Keep the newest removals that fit, and report the older ones as forgotten.
     const omitted = removals.splice(0, countExcess(removals));
-    const { dots, expiredUpTo } = this.#summarize(omitted);
+    const { dots, expiredUpTo } = this.#summarize(omitted, this.#getSharedForgotten());
     const forgotten = { dots: dots.intersect(claims), expiredUpTo };
     return removals.length > 0 || forgotten.dots.size > 0 ? { removals, forgotten } : undefined;
   }
@@ -126,17 +154,17 @@ export class RemovalHistory {
 
   /** Returns what has changed since the previous call. The caller must store it. */
   takeChange(): Omit<RemovalChange, 'bucket'> {
-    const added = this.after(this.#storedCount);
-    const forgotten = this.#forgotten === this.#storedForgotten ? undefined : this.#forgotten;
+    const added = this.after(Math.max(this.#storedCount, this.memoryOnlyCount));
+    const forgotten = this.#forgotten === this.#storedForgotten ? undefined : this.#getSharedForgotten();
     this.#storedCount = this.count;
     this.#storedForgotten = this.#forgotten;
-    return { added, size: this.size, forgotten };
+    return { added, size: this.storedSize, forgotten };
   }
 
   /** Returns `forgotten`, extended by `removals`. */
-  #summarize(removals: readonly Removal[]): ForgottenRemovals {
-    const dots = this.#forgotten.dots.clone();
-    let { expiredUpTo } = this.#forgotten;
+  #summarize(removals: readonly Removal[], forgotten: ForgottenRemovals): ForgottenRemovals {
+    const dots = forgotten.dots.clone();
+    let { expiredUpTo } = forgotten;
     for (const { writerId, seq, expiredAt } of removals) {
       // Add a whole range, because single versions would leave an unbounded number of gaps.
       dots.addAll(writerId, atMost(this.#gcWatermark.get(writerId), seq));
@@ -144,6 +172,12 @@ export class RemovalHistory {
     }
     return { dots, expiredUpTo };
   }
+}
+
+function mergeForgotten(a: ForgottenRemovals, b: ForgottenRemovals): ForgottenRemovals {
+  const dots = a.dots.clone();
+  dots.merge(b.dots);
+  return { dots, expiredUpTo: Math.max(a.expiredUpTo, b.expiredUpTo) };
 }
 
 /** Counts the oldest removals that must be left out for the keys of the others to fit in a message. */

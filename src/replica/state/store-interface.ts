@@ -53,6 +53,11 @@ export interface StoreView {
    * or the range has the prefix of idempotency records or of a leader bucket's system keys.
    */
   cells(bucket: BucketName, range: IndexRange): Iterable<Cell>;
+  /**
+   * Yields the stored keys in no particular order. Unlike the other iterators, it may outlast a commit. It then
+   * yields each key that was neither added nor removed.
+   */
+  listAllKeys?(bucket: BucketName): Iterable<string>;
   /** Runs one short step of sorting the bucket's keys for `cells`. Returns whether the order is complete. */
   buildOrder?(bucket: BucketName): boolean;
   /** Returns the approximate stored size of the bucket's current writes, in constant time. */
@@ -238,6 +243,8 @@ export interface StoredState {
 }
 
 export interface StoredBucket {
+  /** The policy under which the data was written, if the store has recorded it. */
+  readonly policy?: string | undefined;
   /** The number of keys that have a permanent value. */
   readonly permanentKeys: number;
   /**

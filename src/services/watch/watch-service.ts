@@ -60,6 +60,8 @@ export class WatchService implements EngineListener {
   readonly #starting: StartingWatches;
   /** The number of each bucket's deletes when its idle feeds last got a new cursor. */
   readonly #deleteCounts = new WeakMap<BucketState, number>();
+  /** Each bucket's `memoryOnlyCount` at that time. */
+  readonly #memoryOnlyCounts = new WeakMap<BucketState, number>();
   readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
   readonly #listings: ListingUsage = { writes: 0 };
   /** It is attached to the engine only while there are watchers, so that other writes do not visit this service. */
@@ -353,7 +355,11 @@ export class WatchService implements EngineListener {
     const deletes = bucket.collectable + bucket.removals.count;
     const previous = this.#deleteCounts.get(bucket) ?? 0;
     if (deletes < previous) this.#deleteCounts.set(bucket, deletes);
-    if (deletes - previous < DELETES_PER_CURSOR) return;
+    // After `compact`, an older cursor would not survive a restart of this peer.
+    const { memoryOnlyCount } = bucket.removals;
+    const wasCompacted = memoryOnlyCount > (this.#memoryOnlyCounts.get(bucket) ?? 0);
+    if (deletes - previous < DELETES_PER_CURSOR && !wasCompacted) return;
+    this.#memoryOnlyCounts.set(bucket, memoryOnlyCount);
     this.#deleteCounts.set(bucket, deletes);
     this.#watchers.emitStaleCursor(bucket.name);
   }

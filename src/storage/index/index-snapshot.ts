@@ -28,7 +28,8 @@ interface LiveIndex {
  * were current, in one byte per write.
  */
 export class IndexSnapshot implements StoreSnapshot {
-  /** Segments up to this number may contain entries of the snapshot. */
+  /** The segments from `firstSegment` to `lastSegment` may contain entries of the snapshot. */
+  readonly firstSegment: number;
   readonly lastSegment: number;
   readonly close: () => void;
   readonly #live: LiveIndex;
@@ -41,18 +42,24 @@ export class IndexSnapshot implements StoreSnapshot {
 
   /**
    * @param frames a copy of the frame lists of each bucket
-   * @param extent the log's current range of slots (`endSlot` is exclusive) and its last segment
+   * @param extent the log's current range of slots (`endSlot` is exclusive) and of segments
    */
   constructor(
     live: LiveIndex,
     frames: ReadonlyMap<BucketName, readonly (readonly FrameLocation[])[]>,
-    extent: { readonly firstSlot: number; readonly endSlot: number; readonly lastSegment: number },
+    extent: {
+      readonly firstSlot: number;
+      readonly endSlot: number;
+      readonly firstSegment: number;
+      readonly lastSegment: number;
+    },
     close: () => void,
   ) {
     this.#live = live;
     this.#frames = frames;
     this.#firstSlot = extent.firstSlot;
     this.#states = new Uint8Array(extent.endSlot - extent.firstSlot);
+    this.firstSegment = extent.firstSegment;
     this.lastSegment = extent.lastSegment;
     this.close = close;
   }

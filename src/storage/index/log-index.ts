@@ -55,6 +55,8 @@ export class LogIndex implements StoreView {
   /** Set during replay. */
   observer: IndexObserver | undefined;
   #liveBytes = 0;
+  /** The segments before this one are forgotten. */
+  #firstSegment = 0;
   /** The size of the frames of wiped buckets, by segment. */
   readonly #wipedBytes = new Map<number, number>();
   /**
@@ -284,6 +286,7 @@ export class LogIndex implements StoreView {
     const extent = {
       firstSlot: this.#bases[0] ?? endSlot,
       endSlot,
+      firstSegment: this.#firstSegment,
       lastSegment: this.#frames.at(-1)?.segment ?? 0,
     };
     const snapshot: IndexSnapshot = new IndexSnapshot(this, frames, extent, () =>
@@ -295,7 +298,9 @@ export class LogIndex implements StoreView {
 
   /** Whether an open snapshot may still read a segment. The log must not delete its file. */
   isPinned(segment: number): boolean {
-    return [...this.#snapshots].some(({ lastSegment }) => segment <= lastSegment);
+    return [...this.#snapshots].some(
+      ({ firstSegment, lastSegment }) => firstSegment <= segment && segment <= lastSegment,
+    );
   }
 
   #saveKey(name: BucketName, key: string): void {
@@ -318,6 +323,7 @@ export class LogIndex implements StoreView {
       this.#frames.length,
       (i) => (this.#frames[i] as FrameLocation).segment !== segment,
     );
+    this.#firstSegment = segment + 1;
     this.#wipedBytes.delete(segment);
     this.#frames = this.#frames.slice(from);
     this.#bases = this.#bases.slice(from);
@@ -338,6 +344,10 @@ export class LogIndex implements StoreView {
   /** Yields the entries of each key. The keys are in no particular order. */
   *all(name: BucketName): Iterable<Cell> {
     for (const [key, slots] of this.#buckets.get(name)?.slots ?? []) yield this.#cell(key, slots);
+  }
+
+  *listAllKeys(name: BucketName): Iterable<string> {
+    for (const [key] of this.#buckets.get(name)?.slots ?? []) yield key;
   }
 
   /** Yields the entries of each key that has several current writes. The keys are in no particular order. */

@@ -143,6 +143,22 @@ export class Log {
     return FRAME_BYTES * Math.min(this.#unmergedFrames, this.index.frameCount);
   }
 
+  /** The number of the segment that receives the next commit. */
+  get activeSegment(): number {
+    return this.#segment;
+  }
+
+  /** Estimates how much `compactAll` adds to the files, before it deletes old ones. */
+  get compactionBytes(): number {
+    const { liveBytes } = this.index;
+    // A snapshot keeps all old files.
+    if (this.index.isPinned(this.#segments[0] as number)) return liveBytes;
+    // An old file is deleted when the segment that has received its last copy is full.
+    const largestBytes = Math.max(...this.#writer.segments.values());
+    const newSegmentBytes = Math.max(this.#segmentBytes, SEGMENT_SHARE * liveBytes);
+    return Math.min(liveBytes, largestBytes + newSegmentBytes);
+  }
+
   /**
    * Applies a batch and queues its record. Reads see the batch at once.
    * @returns the size of the record in bytes
@@ -185,13 +201,16 @@ export class Log {
     return this.bytes + this.waitingBytes - removalAllowance;
   }
 
-  /** Frees the disk space that would otherwise wait for further writes. Call it about once a second. */
-  reclaimSpace(): void {
+  /**
+   * Frees the disk space that would otherwise wait for further writes. Call it about once a second.
+   * @param options `isAwaited` deletes the obsolete files of a busy log too, without waiting for its next segment
+   */
+  reclaimSpace({ isAwaited = false } = {}): void {
     if (this.#failure !== undefined || this.#isClosing) return;
     const isQuiet = this.#recentBytes <= MAX_QUIET_BYTES;
     this.#recentBytes = 0;
+    if (isQuiet || isAwaited) this.#writer.releaseFiles();
     if (!isQuiet) return;
-    this.#writer.releaseFiles();
     // While a snapshot keeps the old files, copies would only use more space.
     if (this.index.isPinned(this.#segments[0] as number)) return;
     if (!this.#compactor.needsPurge(this.#measureUsage() + this.#writer.retiredBytes)) return;

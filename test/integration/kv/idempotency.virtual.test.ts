@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.ts';
 import type { Peer } from '../../../src/index.ts';
-import { compactStore } from '../../../src/storage/offline-maintenance.ts';
+import { compactStore } from '../../tools/compact-store.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';

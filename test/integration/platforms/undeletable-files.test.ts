@@ -40,7 +40,8 @@ const { newId } = await import('../../../src/runtime/new-id.ts');
 const { measureDisk } = await import('../../../src/services/diagnostics/measure-disk.ts');
 const { DiskFileSystem } = await import('../../../src/storage/log/disk-file-system.ts');
 const { FileRemovedError } = await import('../../../src/storage/log/file-system.ts');
-const { compactStore, verifyStore } = await import('../../../src/storage/offline-maintenance.ts');
+const { verifyStore } = await import('../../../src/storage/offline-maintenance.ts');
+const { compactStore } = await import('../../tools/compact-store.ts');
 const { discardPartialRestore, setRestoreMarker } = await import('../../../src/storage/restore-marker.ts');
 const { PeerFixture, SECURE } = await import('../../tools/peer-fixture.ts');
 

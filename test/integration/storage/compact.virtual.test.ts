@@ -3,6 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { findFreePorts } from '../../tools/ports.ts';
 import { Cluster } from '../../tools/test-peer.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
@@ -14,30 +15,34 @@ beforeEach(() => {
 });
 afterEach(() => cluster.stop());
 
-test('compact frees disk space of a stopped peer and keeps all its data', async () => {
-  const peer = await cluster.start('one', { port: 0 });
-  const rows = Array.from({ length: 100 }, (_, i) => [`k${i}`, 'x'.repeat(20_000)]);
-  await peer.value('setMany', rows);
-  await peer.value(
-    'setMany',
-    rows.map(([key]) => [key, 'small']),
-  );
-  const { id, disk } = await peer.status();
-  expect(disk).toMatchObject({ state: 'ok' });
-  expect(disk?.freeBytes).toBeGreaterThan(1_000_000);
-  expect(await peer.cli('compact')).toMatchObject({ code: 4, stderr: expect.stringContaining('IN_USE') });
-  await peer.kill('SIGTERM');
-  const { code, stdout } = await peer.cli('compact', '--json');
-  expect(code).toBe(0);
-  const { before, after } = JSON.parse(stdout) as Record<string, { fileBytes: number }>;
-  expect(before?.fileBytes).toBeGreaterThan(2_000_000);
-  expect(after?.fileBytes).toBeLessThan(500_000);
-  expect((await peer.cli('compact')).stdout).toMatch(/^OK \d.* kB before, .* kB now\n$/);
-  await peer.start();
-  expect(peer.id).toBe(id);
-  expect(await peer.get('k99')).toBe('small');
-  expect(await peer.value('keys')).toHaveLength(100);
-});
+test.each(['running', 'stopped'])(
+  'compact frees disk space of a %s peer and keeps all its data',
+  async (state) => {
+    const [port] = await findFreePorts(1);
+    const peer = await cluster.start('one', { port });
+    const rows = Array.from({ length: 100 }, (_, i) => [`k${i}`, 'x'.repeat(20_000)]);
+    await peer.value('setMany', rows);
+    await peer.value(
+      'setMany',
+      rows.map(([key]) => [key, 'small']),
+    );
+    const { id, disk } = await peer.status();
+    expect(disk).toMatchObject({ state: 'ok' });
+    expect(disk?.freeBytes).toBeGreaterThan(1_000_000);
+    if (state === 'stopped') await peer.kill('SIGTERM');
+    const { code, stdout } = await peer.cli('compact', '--json');
+    expect(code).toBe(0);
+    const { before, after } = JSON.parse(stdout) as Record<string, { fileBytes: number }>;
+    expect(before?.fileBytes).toBeGreaterThan(2_000_000);
+    expect(after?.fileBytes).toBeLessThan(500_000);
+    expect((await peer.cli('compact')).stdout).toMatch(/^OK \d.* kB before, .* kB now\n$/);
+    if (state === 'running') await peer.kill('SIGKILL');
+    await peer.start();
+    expect(peer.id).toBe(id);
+    expect(await peer.get('k99')).toBe('small');
+    expect(await peer.value('keys')).toHaveLength(100);
+  },
+);
 
 test.each(['clear', 'deleteBucket'])(
   'an idle peer frees its disk after %s, and reports the size of its files',

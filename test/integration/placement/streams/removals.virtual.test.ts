@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import type { Database, FeedOptions, Peer } from '../../../../src/index.ts';
 import { newId } from '../../../../src/runtime/new-id.ts';
-import { compactStore } from '../../../../src/storage/offline-maintenance.ts';
+import { compactStore } from '../../../tools/compact-store.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { type PlacementFixture, Recorder, withPeers } from './fixture.ts';
 import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
