@@ -36,7 +36,7 @@ export interface EntryMeta {
   readonly renewsBatch?: true;
   /** Marks an ephemeral value, or the release of one. See `ephemeral-keys.ts`. */
   readonly owner?: Owner;
-  /** For the recreation of an ephemeral value, the owner's last acknowledged write of that value. */
+  /** For the recreation of an ephemeral value, the owner's last acknowledged write of that value. For a patch, the set that it changes. */
   readonly follows?: VersionRef;
   /** Marks a sibling that a restore has written. See `policies/without-restored-copies.ts`. */
   readonly fromBackup?: true;

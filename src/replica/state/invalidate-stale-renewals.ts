@@ -32,7 +32,7 @@ export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming:
   const version = getVersion(incoming);
   const follows = incoming.meta?.follows;
   if (follows) {
-    // This is the recreation of an ephemeral value. Its own version is in no version vector.
+    // This is a patch, or the recreation of an ephemeral value. Its own version is in no version vector.
     const hasSeenValue = bucket.vector.covers(fromVersionRef(follows));
     if (hasSeenValue && lacksOriginal(turn.get(bucket, incoming.key), version)) {
       invalidate(turn, bucket, incoming);

@@ -10,6 +10,7 @@ import { type Entry, sealEntry } from '../../model/entry.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.ts';
 import { checkPatchTarget } from '../../model/patch.ts';
+import { rankPatch } from '../../model/patch-versions.ts';
 import { createNotServingError } from '../../model/placement/not-serving-error.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import { filterVisible, findLastExpiry, withLiveHosts } from '../../model/ttl.ts';
@@ -294,6 +295,9 @@ export class LocalWriter {
     if (content && 'load' in op) {
       checkLoad(bucket, op.key, cell, op.load);
       content = rankByLoadStart(content, bucket, this.#core.writerId, op.load);
+    }
+    if (content && 'patch' in op && bucket.policy.hasAmendments) {
+      content = { ...content, meta: { ...content.meta, ...rankPatch(visible[0] as Entry, turn.wall) } };
     }
     const found = visible.length > 0;
     // A renewal of an expired value does nothing. A delete of an expired value still writes a tombstone, so

@@ -65,6 +65,57 @@ beforeEach(async () => {
 
 afterEach(() => fixture.close());
 
+describe('a patch', () => {
+  test('brings back no value that another peer has deleted, replaced or invalidated before it', async () => {
+    const keys = ['deleted', 'replaced', 'invalidated'];
+    for (const key of keys) await a.set(key, { old: 1 }, { tags: [key] });
+    await runConcurrently(
+      async () => {
+        await a.delete('deleted');
+        await a.set('replaced', { new: 1 });
+        await a.invalidate({ tag: 'invalidated' });
+      },
+      async () => {
+        for (const key of keys) await b.patch(key, { patched: 1 });
+      },
+    );
+    await eventually('only the replaced key is stored', async () => {
+      const explained = await Promise.all([a, b].flatMap((peer) => keys.map((key) => peer.explain(key))));
+      return explained.filter(({ writes }) => writes.length > 0).length === 2;
+    });
+    for (const peer of [a, b]) expect(await peer.getMany(keys)).toEqual([undefined, { new: 1 }, undefined]);
+  });
+
+  test('wins against earlier concurrent patches, and against a later renewal', async () => {
+    for (const key of ['patched', 'renewed']) await a.set(key, {});
+    await runConcurrently(
+      async () => {
+        for (const n of [1, 2, 3]) await a.patch('patched', { n });
+        await a.patch('renewed', { n: 1 });
+      },
+      async () => {
+        elapsedMs += 1;
+        await b.patch('patched', { later: 1 });
+        await b.touch('renewed', { ttlMs: HOUR_MS });
+      },
+    );
+    expect(await readBoth('patched')).toEqual([{ later: 1 }, { later: 1 }]);
+    expect(await readBoth('renewed')).toEqual([{ n: 1 }, { n: 1 }]);
+  });
+
+  test('changes writtenAt, which a renewal then keeps', async () => {
+    await a.set('key', {});
+    elapsedMs = HOUR_MS;
+    const patchedAfter = Date.now() + HOUR_MS;
+    await a.patch('key', { n: 1 });
+    elapsedMs = 2 * HOUR_MS;
+    await a.touch('key', { ttlMs: HOUR_MS });
+    const { writtenAt = 0 } = (await a.entry('key')) ?? {};
+    expect(writtenAt).toBeGreaterThanOrEqual(patchedAfter);
+    expect(writtenAt).toBeLessThan(patchedAfter + HOUR_MS);
+  });
+});
+
 describe('a renewal', () => {
   test('loses to a concurrent delete, set or invalidation, even after restarts', async () => {
     const keys = ['deleted', 'replaced', 'invalidated', 'persisted', 'renewed'];

@@ -8,7 +8,7 @@ import type { Policy } from '../../../model/policies/policy.ts';
 import { dotToText } from '../../../model/vector/dot.ts';
 import { measureValueBytes } from '../../../model/base/stored-value.ts';
 import type { RawPutOp } from '../../../model/write-op.ts';
-import { getVersion } from '../../../model/renewals-and-invalidations.ts';
+import { getChangeTime } from '../../../model/patch-versions.ts';
 import { stampMillis, stampToText } from '../../../model/timestamp.ts';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.ts';
 import type { Row, WriteResult } from '../../../contract/types/rows.ts';
@@ -117,8 +117,7 @@ export function setWrittenAt<T extends object>(
 function getWrittenAt(policy: Policy, entry: Entry): number | undefined {
   // The timestamps of a leader bucket are log positions.
   if (policy.usesConsensus) return entry.meta?.writtenAt;
-  const { stamp } = policy.hasAmendments ? getVersion(entry) : entry;
-  return stampMillis(stamp);
+  return policy.hasAmendments ? getChangeTime(entry) : stampMillis(entry.stamp);
 }
 
 /** Like `setWrittenAt`. It also adds a copy of the entry's tags, and marks an ephemeral value. */

@@ -29,6 +29,8 @@ const setA: Call = (store, key) => store.set(key, 'a', { consistency: 'stale' })
 const setB: Call = (store, key) => store.set(key, 'b', { consistency: 'stale' });
 const remove: Call = (store, key) => store.delete(key);
 const touch: Call = (store, key) => store.touch(key, { ttlMs: 3_600_000 });
+const setObject: Call = (store, key) => store.set(key, { field: 0 });
+const patchLocally: Call = (store, key) => store.patch(key, { other: 1 }, { consistency: 'stale' });
 const invalidate: Call = (store, key) => store.invalidate({ prefix: key });
 const add1: Call = (store, key) => store.incr(key, 1);
 const add10: Call = (store, key) => store.incr(key, 10);
@@ -66,6 +68,14 @@ const CONFLICTS: readonly Conflict[] = [
     earlier: setB,
     later: touch,
     result: 'b',
+  },
+  {
+    policy: 'lww',
+    promise: 'a delete beats a patch',
+    initial: setObject,
+    earlier: remove,
+    later: patchLocally,
+    result: undefined,
   },
   { policy: 'fww', promise: 'the earlier write wins', earlier: setA, later: setB, result: 'a' },
   {
