@@ -55,6 +55,8 @@ export interface KnownAddress {
   hasAnswered?: true;
   /** The last neighbour that reported the address as its own. It is unverified, so dialling ignores it. */
   claimedBy?: Pick<Voter, 'peer' | 'name'>;
+  /** Whether the peer at this address was in memory and has said goodbye, and no dial has succeeded since. */
+  isVacant?: boolean;
   /** The process that answered the last successful dial. */
   session?: PeerSessionId | undefined;
   /** Whether the address was learned since startup, and has not yet been announced to any neighbour. */
@@ -316,6 +318,7 @@ export class AddressBook {
     address.failures = 0;
     address.failingSince = undefined;
     address.isVerified = true;
+    address.isVacant = false;
     address.session = session;
     if (address.record.id === undefined) address.isUnannounced = true;
     this.setIdentity(address, id, name);
@@ -516,6 +519,16 @@ export class AddressBook {
       if (record.source === 'config' || record.source === 'dns') continue;
       this.#addresses.delete(record.url);
       this.#changed = true;
+    }
+  }
+
+  /** Drops the gossiped addresses of a peer that cannot return. Its other addresses await a new peer. */
+  onLeftForGood(id: PeerId): void {
+    for (const address of this.active()) {
+      const presumedPeer = address.record.id ?? address.claimedBy?.peer;
+      if (presumedPeer !== id) continue;
+      address.isVacant = true;
+      this.forget(address.record.url);
     }
   }
 

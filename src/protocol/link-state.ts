@@ -30,6 +30,8 @@ export interface Link {
   advertisedUrl: string | null;
   /** Whether the remote peer hears from each peer that this peer cannot dial (see `UnlinkedProbes`). */
   readonly hears: Map<PeerId, boolean>;
+  /** The peers that the remote peer reaches, with their hops. Absent unless it sends them (see `RouteExchange`). */
+  routes: Map<PeerId, number> | undefined;
   /** The local zone that this peer's `hello` has announced. */
   zone: string | undefined;
   /** Whether the link was dialled outside the partial view, to reach a leader, a voter or a holder. */
@@ -100,6 +102,8 @@ interface RequestedValues {
 export interface PendingPing {
   readonly id: number;
   readonly sentAt: number;
+  /** When the ping was first sent, on the wall clock. */
+  readonly wall: number;
   /** When the ping was first sent, on a clock that stops while the process is paused. */
   readonly awakeAt: number;
   /** When the ping was sent again after a timeout. */
@@ -201,6 +205,7 @@ export function openLink(
     hello: undefined,
     advertisedUrl: null,
     hears: new Map(),
+    routes: undefined,
     zone: undefined,
     isOnDemand: false,
     calledAt: -Infinity,

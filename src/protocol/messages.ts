@@ -199,6 +199,9 @@ const graftDots = checked(vectors, (buckets) => {
 
 const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq) });
 
+/** What a member had written `ageMs` ago. `peer` is `null` for the sender itself. */
+const progressReport = record({ peer: orNull(peer), number: stamp, ageMs: uint, unannounced: vectors });
+
 const groupHeartbeat = record({ bucket, term: uint, round: uint, commitIndex: uint });
 
 const traced = record({ bucket, writerId, seq });
@@ -296,8 +299,21 @@ export const MESSAGE_TABLE = {
   ],
   cancel: [10, record({ request: uint, reason })],
   repairRequired: [11, record({ request: uint })],
-  ping: [12, withOptional(record({ id: uint, clock: uint }), { newHops: uint })],
-  pong: [13, record({ id: uint, clock: uint })],
+  ping: [
+    12,
+    withOptional(record({ id: uint, clock: uint }), {
+      newHops: uint,
+      // Since protocol 19.
+      wantsRelayed: flag,
+    }),
+  ],
+  pong: [
+    13,
+    withOptional(record({ id: uint, clock: uint }), {
+      // Since protocol 19.
+      progress: listOf(progressReport, MAX_MEMBERS),
+    }),
+  ],
   peers: [14, record({ addresses: listOf(address, MAX_ADDRESSES) })],
   ack: [15, record({ bytes: uint })],
   compare: [16, record({ request: uint, n: uint, bucket, blocks: withWriterIds(blockList) })],
@@ -455,6 +471,8 @@ export const MESSAGE_TABLE = {
       buckets: vectors,
     }),
   ],
+  // Since protocol 19.
+  routes: [68, record({ changes: eachMember(record({ peer, hops: orNull(uint) })) })],
 } satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -512,6 +530,8 @@ export type Graft = MessageOfType<'graft'>;
 export type Prune = MessageOfType<'prune'>;
 export type Ping = MessageOfType<'ping'>;
 export type Pong = MessageOfType<'pong'>;
+export type ProgressReport = FieldValue<typeof progressReport>;
+export type Routes = MessageOfType<'routes'>;
 export type Probe = MessageOfType<'probe'>;
 export type Probed = MessageOfType<'probed'>;
 export type PeerAddress = FieldValue<typeof address>;

@@ -30,6 +30,7 @@ import { IdempotencyTable } from './state/idempotency-table.ts';
 import { MAX_REMOVALS } from '../model/removal.ts';
 import { Overlay, type LastSeenState } from './overlay/overlay.ts';
 import type { Liveness } from './overlay/failure-detector.ts';
+import { RouteExchange } from './overlay/route-exchange.ts';
 import type { MemberTable } from './membership/member-table.ts';
 import type { TombstoneCollector } from './membership/tombstone-collector.ts';
 import { RewritePreparation } from './membership/rewrite-preparation.ts';
@@ -148,8 +149,8 @@ export class Replica {
     });
     registerCoreTables(core, settings);
     this.raftGroups = consensus.groups;
-    this.overlay = new Overlay(core);
-    this.#membership = new Membership(core, stored.members, () => this.#listVoters());
+    this.#membership = new Membership(core, stored, () => this.#listVoters());
+    this.overlay = new Overlay(core, this.#membership.progress);
     this.#storedWriterId = stored.writerId;
     this.#writerReuse = settings.reusesWriterIds ? new WriterReuse(core, isSuspect) : undefined;
     const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
@@ -160,6 +161,7 @@ export class Replica {
     const components = [
       this.overlay,
       this.overlay.firstStart,
+      new RouteExchange(core),
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
       ...placementComponents,
       sharing,
@@ -207,6 +209,11 @@ export class Replica {
 
   get collector(): TombstoneCollector {
     return this.#membership.collector;
+  }
+
+  /** Returns the time up to which this peer has all writes of a member, or `null` if it is unknown. */
+  getCompleteUpTo(member: PeerId): number | null {
+    return this.#membership.progress.getCompleteUpTo(member);
   }
 
   /** Which peers are suspected or down. */
@@ -307,6 +314,7 @@ export class Replica {
       generation: core.generation === oldGeneration ? undefined : core.generation,
       // The config with which a stopped peer is compacted may list other seeds.
       addresses: this.#isStopped ? undefined : core.addresses.takeChanges(),
+      completeUpTo: this.#membership.progress.takeChanges(),
     });
     const antiEntropy = this.#antiEntropy;
     if (effects.persist && antiEntropy.followsCommits) antiEntropy.beforeCommit(effects.persist);

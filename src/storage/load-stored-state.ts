@@ -38,6 +38,7 @@ export function* loadStoredState(
     buckets,
     addresses: state.addresses,
     members: state.memberRecords,
+    ...(state.completeUpTo.size > 0 && { completeUpTo: new Map(state.completeUpTo) }),
     isPartial: quarantined.length > 0,
   };
 }

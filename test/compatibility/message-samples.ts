@@ -105,7 +105,14 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     },
     { bootstrapConfig: null, awaitsSeed: true },
   ],
-  ping: [{ newHops: 0 }],
+  ping: [{ newHops: 0 }, { wantsRelayed: true }],
+  pong: [
+    {
+      progress: [
+        { peer: PEER, number: '018bcfe568000003', ageMs: 9, unannounced: [['default', { [WRITER]: '6-9' }]] },
+      ],
+    },
+  ],
   ackRequest: [
     { level: 'applied', zone: 'eu', skipped: [PEER] },
     { level: 'applied', exempt: [PEER] },

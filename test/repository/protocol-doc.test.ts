@@ -93,6 +93,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   joinView: 65,
   vectorQuery: 66,
   vectorReport: 67,
+  routes: 68,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -284,9 +284,9 @@ export function findLink(core: ReplicaCore, id: PeerId): Link | undefined {
   return findNewestLink(links);
 }
 
-/** Whether a neighbour hears from a peer of a full mesh that this peer cannot dial. */
+/** Whether a neighbour hears from a peer that this peer cannot dial, or has a route to it. */
 export const isHeardByNeighbour = (core: ReplicaCore, peer: PeerId): boolean =>
-  [...core.links.values()].some(({ hears }) => hears.get(peer));
+  [...core.links.values()].some(({ hears, routes }) => routes?.has(peer) ?? hears.get(peer));
 
 /** Returns the named bucket, or `undefined` if the link does not replicate that bucket. */
 export const getSharedBucket = (core: ReplicaCore, link: Link, name: BucketName): BucketState | undefined =>

@@ -4,6 +4,17 @@ import type { UncommittedCells } from './uncommitted-cells.ts';
 
 const NONE: readonly never[] = [];
 
+/** The changes that the `Turn` does not track itself. */
+export type UntrackedChanges = Pick<
+  StoreBatch,
+  'clock' | 'writerId' | 'writerHistory' | 'generation' | 'addresses' | 'completeUpTo'
+>;
+
+export function hasAnyChange(changes: UntrackedChanges): boolean {
+  const { clock, writerId, writerHistory, generation, addresses, completeUpTo } = changes;
+  return (clock ?? writerId ?? writerHistory ?? generation ?? addresses ?? completeUpTo) !== undefined;
+}
+
 /**
  * The `StoreBatch` that a turn fills. It is a class because of its getter: V8 stores an object literal that
  * has a getter as a hash table, which is slow to build and to read.
@@ -24,12 +35,19 @@ export class TurnBatch implements StoreBatch {
   writerHistory: StoreBatch['writerHistory'];
   generation: StoreBatch['generation'];
   addresses: StoreBatch['addresses'];
+  completeUpTo: StoreBatch['completeUpTo'];
   raftLogChanges: StoreBatch['raftLogChanges'];
   copies: StoreBatch['copies'];
   readonly #cells: ReadonlyMap<BucketName, UncommittedCells> | undefined;
 
-  constructor(cells: ReadonlyMap<BucketName, UncommittedCells> | undefined) {
+  constructor(cells: ReadonlyMap<BucketName, UncommittedCells> | undefined, more: UntrackedChanges) {
     this.#cells = cells;
+    this.clock = more.clock;
+    this.writerId = more.writerId;
+    this.writerHistory = more.writerHistory;
+    this.generation = more.generation;
+    this.addresses = more.addresses;
+    this.completeUpTo = more.completeUpTo;
   }
 
   /** Computed on demand, because the store does not read `puts` when `frames` is set. */

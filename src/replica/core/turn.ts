@@ -34,7 +34,7 @@ import { countEntry, countFrameWrite } from '../state/write-totals.ts';
 import type { BucketState } from './bucket-state.ts';
 import { compareCells } from './compare-cells.ts';
 import { FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.ts';
-import { TurnBatch } from './turn-batch.ts';
+import { hasAnyChange, TurnBatch, type UntrackedChanges } from './turn-batch.ts';
 import { UncommittedCells } from './uncommitted-cells.ts';
 import type { ReplicaCounters } from './replica-core.ts';
 import type { ReplicaEvent } from './component-events.ts';
@@ -62,8 +62,6 @@ import { splitVectors } from '../../protocol/vector-parts.ts';
  * The maximum number of messages queued on a link while the two peers agree on the base vectors for patches.
  */
 const MAX_QUEUED = 256;
-
-type UntrackedChanges = Pick<StoreBatch, 'clock' | 'writerId' | 'writerHistory' | 'generation' | 'addresses'>;
 
 /** Dispatches an event to the components. */
 export type Emit = (turn: Turn, event: ReplicaEvent) => void;
@@ -558,10 +556,8 @@ export class Turn {
       this.#members ??
       this.#raftLogChanges ??
       this.#copies;
-    const untrackedChange =
-      more.clock ?? more.writerId ?? more.writerHistory ?? more.generation ?? more.addresses;
-    if (trackedChange === undefined && untrackedChange === undefined) return undefined;
-    const batch = new TurnBatch(this.#puts);
+    if (trackedChange === undefined && !hasAnyChange(more)) return undefined;
+    const batch = new TurnBatch(this.#puts, more);
     // True if the frames passed to `keepFrame` contain exactly the changes in `puts`.
     const framesMatchPuts =
       this.#otherChanges === 0 && this.#inserted + this.#replaced === this.#framedWrites;
@@ -580,11 +576,6 @@ export class Turn {
       batch.removedMembers = changes.filter(([, record]) => !record).map(([peer]) => peer);
     }
     batch.merges = this.#merges;
-    batch.clock = more.clock;
-    batch.writerId = more.writerId;
-    batch.writerHistory = more.writerHistory;
-    batch.generation = more.generation;
-    batch.addresses = more.addresses;
     batch.raftLogChanges = this.#raftLogChanges;
     batch.copies = this.#copies;
     return batch;

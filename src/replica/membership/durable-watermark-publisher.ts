@@ -67,6 +67,8 @@ interface PendingAnnouncement extends Required<Pick<MemberRecord, 'vectors' | 'c
  * docs/internals/replication.md). A peer without a durable store announces nothing.
  */
 export class DurableWatermarkPublisher {
+  /** When the vectors of the current announcement were read, if this process has made it. */
+  announcedAt: number | undefined;
   readonly #core: ReplicaCore;
   readonly #members: MemberTable;
   readonly #sync: MembershipSync;
@@ -244,6 +246,7 @@ export class DurableWatermarkPublisher {
     };
     this.#logOmitted(turn, record);
     this.#mustRefute = false;
+    this.announcedAt = this.#begunAt;
     this.#sentIntervals = this.#countSentIntervals(own, record);
     this.#members.announce(turn, record);
     this.#sync.publish(turn, record);

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../model/base/ids.ts';
 import { createStamp } from '../../model/timestamp.ts';
-import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
+import { isClosedAsUnused } from '../../protocol/link-state.ts';
+import { isBanned, isEvicted } from '../../protocol/member-records.ts';
 import { getClockOffset } from '../core/clock-offset.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
 import {
@@ -11,9 +12,11 @@ import {
   withReply,
 } from '../core/component.ts';
 import type { Turn } from '../core/turn.ts';
+import type { StoredState } from '../state/store-interface.ts';
 import { DepartedMembers } from './departed-members.ts';
 import { DurableWatermarkPublisher } from './durable-watermark-publisher.ts';
 import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.ts';
+import { MemberProgress } from './member-progress.ts';
 import { MembershipSync } from './membership-sync.ts';
 import { ReplacedMembers } from './replaced-members.ts';
 import { Retirement } from './retirement.ts';
@@ -31,6 +34,7 @@ const FIRST_CHECK_MS = 3_600_000;
 export class Membership implements Component {
   readonly name = 'membership';
   readonly members: MemberTable;
+  readonly progress: MemberProgress;
   readonly collector: TombstoneCollector;
   readonly #core: ReplicaCore;
   readonly #sync: MembershipSync;
@@ -44,8 +48,8 @@ export class Membership implements Component {
   readonly on: EventListeners;
 
   /** @param listVoters lists the voters of all local leader buckets */
-  constructor(core: ReplicaCore, stored: readonly MemberRecord[], listVoters: () => PeerId[]) {
-    const members = new MemberTable(core, stored, {
+  constructor(core: ReplicaCore, stored: StoredState, listVoters: () => PeerId[]) {
+    const members = new MemberTable(core, stored.members, {
       markedDown: (turn, record) => sync.publishVersion(turn, record),
       learnedNews: (turn, peer) => sync.forward(turn, peer),
       contradicted: (turn) => publisher.refute(turn.now),
@@ -57,6 +61,7 @@ export class Membership implements Component {
     this.#core = core;
     this.members = members;
     core.members = members;
+    this.progress = new MemberProgress(core, stored, publisher);
     this.#sync = sync;
     this.#publisher = publisher;
     this.collector = new TombstoneCollector(core, members, sync, publisher);
@@ -72,11 +77,19 @@ export class Membership implements Component {
       }),
       collect: (turn, { request, expiredUpTo }) => this.collector.requestScan(turn, request, expiredUpTo),
       vacate: (turn) => publisher.onCopiesChanged(turn.now),
+      leave: (turn) => this.progress.storeAll(turn),
       retire: (turn) => retirement.retire(turn),
       evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),
     };
-    this.on = {
+    this.on = this.#createListeners(retirement);
+  }
+
+  #createListeners(retirement: Retirement): EventListeners {
+    const { members, progress } = this;
+    const sync = this.#sync;
+    const publisher = this.#publisher;
+    return {
       linked: (turn, { link, hello }) => {
         // A member that has restarted as a temporary peer makes no further announcements.
         if (hello.temporary) {
@@ -89,8 +102,13 @@ export class Membership implements Component {
       unlinked: (turn, { link }) => {
         sync.linkDown(turn, link.id);
         retirement.onUnlinked(turn, link);
+        // A partial view closes links all the time, and loses no member by that.
+        if (!isClosedAsUnused(link)) progress.storeAll(turn);
       },
-      bucketOpened: (turn) => publisher.onCopiesChanged(turn.now),
+      bucketOpened: (turn, { bucket }) => {
+        progress.onBucketOpened(bucket);
+        publisher.onCopiesChanged(turn.now);
+      },
       bucketClosed: (turn, { bucket }) => {
         this.collector.forget(bucket);
         publisher.onBucketClosed(turn, bucket);
@@ -99,7 +117,10 @@ export class Membership implements Component {
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),
-      forgotten: (_turn, { peer }) => sync.forget(peer),
+      forgotten: (_turn, { peer }) => {
+        sync.forget(peer);
+        progress.forget(peer);
+      },
       banEnforced: (turn, { peer }) => this.#departed.onBanEnforced(turn, peer),
       readmitted: (turn, { peer }) => {
         const record = members.get(peer);

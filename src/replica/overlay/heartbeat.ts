@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.ts';
 import type { LinkId } from '../../model/base/ids.ts';
 import { isCrossZone, type Link, type PendingPing } from '../../protocol/link-state.ts';
-import type { Hello, Ping, Pong } from '../../protocol/messages.ts';
+import type { Hello, Ping, Pong, ProgressReport } from '../../protocol/messages.ts';
 import { getClockOffset } from '../core/clock-offset.ts';
 import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
@@ -29,7 +29,15 @@ interface PingMarks {
   confirmedWrites: number;
 }
 
+/** The reports that travel in pongs (see `MemberProgress`). */
+export interface ProgressExchange {
+  readonly wantsRelayed: boolean;
+  listReports(turn: Turn, link: Link, ping: Ping): ProgressReport[];
+  onReports(turn: Turn, link: Link, reports: readonly ProgressReport[], ping: PendingPing): void;
+}
+
 interface HeartbeatHooks {
+  readonly progress: ProgressExchange;
   readonly onTimeout: (turn: Turn, link: Link) => void;
   /** Returns the `newHops` field of a ping (see `FirstStart`). */
   readonly getNewHops: () => number | undefined;
@@ -174,13 +182,21 @@ export class Heartbeat {
     link.pingSentAt = turn.now;
     const awakeAt = this.#core.pauses.toAwakeTime(turn.now);
     const writeCount = countWritesFromOthers(this.#core, link);
-    link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, writeCount };
+    link.ping ??= {
+      id: ++this.#lastPing,
+      sentAt: turn.now,
+      wall: turn.wall,
+      awakeAt,
+      repeatedAt: undefined,
+      writeCount,
+    };
     const newHops = this.#hooks.getNewHops();
     turn.send(link, {
       type: 'ping',
       id: link.ping.id,
       clock: turn.wall,
       ...(newHops !== undefined && { newHops }),
+      ...(this.#hooks.progress.wantsRelayed && { wantsRelayed: true }),
     });
     this.#getMarks(link).pingedBytes = link.flow.sent;
   }
@@ -188,12 +204,19 @@ export class Heartbeat {
   onPing(turn: Turn, link: Link, message: Ping): void {
     const marks = this.#getMarks(link);
     const hasOnlyPinged = link.flow.sent === marks.pingedBytes;
-    turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
+    const progress = this.#hooks.progress.listReports(turn, link, message);
+    turn.send(link, {
+      type: 'pong',
+      id: message.id,
+      clock: turn.wall,
+      ...(progress.length > 0 && { progress }),
+    });
     if (hasOnlyPinged) marks.pingedBytes = link.flow.sent;
   }
 
   onPong(turn: Turn, link: Link, message: Pong): void {
     if (link.ping?.id !== message.id) return;
+    if (message.progress) this.#hooks.progress.onReports(turn, link, message.progress, link.ping);
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
     const awake = this.#core.pauses.toAwakeTime(turn.now);
     const sampleMs = Math.max(0, awake - link.ping.awakeAt);

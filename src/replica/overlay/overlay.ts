@@ -28,7 +28,7 @@ import { markIncompatible } from './version-refusal.ts';
 import { Shuffles } from './shuffles.ts';
 import { RingLinks } from './ring-links.ts';
 import { SuccessorCheck } from './successor-check.ts';
-import { Heartbeat } from './heartbeat.ts';
+import { Heartbeat, type ProgressExchange } from './heartbeat.ts';
 import { FailureDetector } from './failure-detector.ts';
 import { PartialView } from './partial-view.ts';
 import type { Turn } from '../core/turn.ts';
@@ -97,8 +97,9 @@ export class Overlay implements Component {
    */
   #wakeAt: number | undefined;
 
-  constructor(core: ReplicaCore) {
+  constructor(core: ReplicaCore, progress: ProgressExchange) {
     const heartbeat = new Heartbeat(core, {
+      progress,
       onTimeout: (turn, link) => failureDetector.suspect(turn, link),
       getNewHops: () => this.firstStart.newHops,
     });
@@ -416,7 +417,7 @@ export class Overlay implements Component {
     // A peer with a full view still accepts an on-demand link.
     const mayDialOnDemand = link.goodbye === 'SURPLUS' && this.#core.addresses.isPinned(hello.peer);
     this.#core.addresses.onLinkLost(hello.peer, turn.now, refused && !mayDialOnDemand);
-    if (link.goodbye === 'LEAVING') this.failureDetector.onLeave(turn, link);
+    if (link.goodbye === 'LEAVING') this.#onLeft(turn, link, hello);
     else if (!refused && !this.#leaving) this.failureDetector.suspect(turn, link);
     // Do not log the close of a link that another link has replaced.
     if (REPLACEMENT_GOODBYES.has(link.goodbye ?? '')) return;
@@ -426,6 +427,12 @@ export class Overlay implements Component {
       `disconnected from ${hello.name}: ${link.goodbye ?? reason}`,
       { peer: hello.peer },
     );
+  }
+
+  #onLeft(turn: Turn, link: Link, { peer }: Hello): void {
+    this.failureDetector.onLeave(turn, link);
+    // A peer in memory is not a member, and its id ends with its process.
+    if (!this.#core.members.get(peer)) this.#core.addresses.onLeftForGood(peer);
   }
 
   #onDialFailed(turn: Turn, url: string, failed: FailedLink): void {

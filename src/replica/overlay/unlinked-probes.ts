@@ -56,7 +56,8 @@ export class UnlinkedProbes {
   #listUndialable(): PeerId[] {
     const { addresses, isPartialView, members, options, self } = this.#core;
     if (isPartialView) return [];
-    const peers = new Set(options.discovery ? members.listActive().map(({ peer }) => peer) : []);
+    if (this.#listUnroutedLinks().length === 0) return [];
+    const peers = new Set(members.listActive().map(({ peer }) => peer));
     peers.delete(self.peer);
     for (const { record, failures } of addresses.active()) {
       if (record.id === undefined) continue;
@@ -69,8 +70,13 @@ export class UnlinkedProbes {
     return [...peers].filter((peer) => !hasState(peer)).slice(0, options.fullMeshMaxPeers);
   }
 
+  /** A neighbour that sends its routes needs no question. */
+  #listUnroutedLinks(): Link[] {
+    return activeLinks(this.#core).filter(({ routes }) => routes === undefined);
+  }
+
   #selectLinks(peer: PeerId): Link[] {
-    const links = activeLinks(this.#core);
+    const links = this.#listUnroutedLinks();
     const witness = links.find(({ hears }) => hears.get(peer));
     if (witness) return [witness];
     this.#core.random.shuffle(links);

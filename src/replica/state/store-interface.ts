@@ -116,6 +116,8 @@ export interface StoreBatch {
    * `members`.
    */
   readonly removedMembers?: readonly PeerId[] | undefined;
+  /** The times that have changed, in order. */
+  readonly completeUpTo?: readonly CompletenessRow[] | undefined;
   /**
    * The last timestamp of the logical clock, if it changed. The timestamp can decrease only in a batch that
    * also sets a new `writerId`.
@@ -140,6 +142,9 @@ export interface StoreBatch {
    */
   readonly copies?: readonly CopyRow[] | undefined;
 }
+
+/** The time up to which the store has all writes of a member, in milliseconds since 1970. `null` removes it. */
+export type CompletenessRow = readonly [member: PeerId, time: number | null];
 
 /** Versions to add to the version vector or the GC watermark of a bucket. */
 export interface VectorMerge {
@@ -238,6 +243,7 @@ export interface StoredState {
   readonly buckets: ReadonlyMap<BucketName, StoredBucket>;
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly MemberRecord[];
+  readonly completeUpTo?: ReadonlyMap<PeerId, number>;
   /** Whether writes recovered from a corrupt store still have to be replayed. */
   readonly isPartial: boolean;
 }

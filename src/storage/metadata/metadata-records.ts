@@ -8,6 +8,7 @@ import type { Generation } from '../../protocol/generation.ts';
 import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.ts';
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.ts';
 import type {
+  CompletenessRow,
   CopyRow,
   StoredCopy,
   StoredWriterHistory,
@@ -84,6 +85,7 @@ export interface ChangeMetadata {
   addresses?: readonly AddressRecord[];
   members?: readonly EncodedMember[];
   removedMembers?: readonly PeerId[];
+  completeUpTo?: readonly CompletenessRow[];
   /** Changes to the Raft hard state and to the uncommitted Raft entries of leader buckets. */
   raftLogChanges?: readonly RaftLogChange[];
   /** Marks that all readable writes have been recovered from the quarantined segments. */
@@ -158,6 +160,7 @@ export interface Checkpoint {
   readonly buckets: readonly EncodedBucket[];
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly EncodedMember[];
+  readonly completeUpTo?: readonly CompletenessRow[] | undefined;
   /** The older live segments with their lengths, oldest first. */
   readonly segments: readonly (readonly [segment: number, length: number])[];
   /**

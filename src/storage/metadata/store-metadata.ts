@@ -6,6 +6,7 @@ import type { AddressRecord } from '../../protocol/address-book.ts';
 import type { Frame } from '../../protocol/frame/frame.ts';
 import type { Generation } from '../../protocol/generation.ts';
 import {
+  type CompletenessRow,
   type CopyRow,
   type StoreBatch,
   type StoredCopy,
@@ -67,6 +68,7 @@ export interface BucketMetadata {
 export class StoreMetadata {
   readonly buckets = new Map<BucketName, BucketMetadata>();
   readonly members = new Map<PeerId, MemberRecord>();
+  readonly completeUpTo = new Map<PeerId, number>();
   /** The only metadata that a checkpoint omits. */
   readonly removals = new StoredRemovals();
   clock: Stamp = STAMP_ZERO;
@@ -202,6 +204,7 @@ export class StoreMetadata {
     if (batch.generation) metadata.generation = batch.generation;
     if (addresses !== undefined) metadata.addresses = addresses;
     if (removedMembers !== undefined) metadata.removedMembers = removedMembers;
+    if (batch.completeUpTo) metadata.completeUpTo = batch.completeUpTo;
     if (batch.raftLogChanges !== undefined) metadata.raftLogChanges = batch.raftLogChanges;
   }
 
@@ -270,10 +273,21 @@ export class StoreMetadata {
     if (metadata.writerHistory) this.writerHistory = metadata.writerHistory;
     if (metadata.generation) this.generation = metadata.generation;
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
-    for (const peer of metadata.removedMembers ?? []) this.members.delete(peer);
+    if (metadata.completeUpTo) this.#putCompleteness(metadata.completeUpTo);
+    for (const peer of metadata.removedMembers ?? []) {
+      this.members.delete(peer);
+      this.completeUpTo.delete(peer);
+    }
     for (const row of metadata.raftLogChanges ?? []) {
       const bucket = this.bucket(row.bucket);
       bucket.raftLog = applyRaftLogChange(bucket.raftLog, row);
+    }
+  }
+
+  #putCompleteness(rows: readonly CompletenessRow[]): void {
+    for (const [peer, time] of rows) {
+      if (time === null) this.completeUpTo.delete(peer);
+      else this.completeUpTo.set(peer, time);
     }
   }
 
@@ -289,7 +303,14 @@ export class StoreMetadata {
 
   toCheckpoint(): Pick<
     Checkpoint,
-    'clock' | 'cluster' | 'generation' | 'writerHistory' | 'buckets' | 'addresses' | 'members'
+    | 'clock'
+    | 'cluster'
+    | 'generation'
+    | 'writerHistory'
+    | 'buckets'
+    | 'addresses'
+    | 'members'
+    | 'completeUpTo'
   > {
     return {
       clock: stampToText(this.clock),
@@ -299,6 +320,7 @@ export class StoreMetadata {
       buckets: Array.from(this.buckets, ([name, bucket]) => encodeBucket(name, bucket)),
       addresses: this.addresses,
       members: this.#encodeAllMembers(),
+      completeUpTo: this.completeUpTo.size > 0 ? [...this.completeUpTo] : undefined,
     };
   }
 
@@ -306,6 +328,8 @@ export class StoreMetadata {
   reset(checkpoint: Checkpoint): void {
     this.buckets.clear();
     this.members.clear();
+    this.completeUpTo.clear();
+    this.#putCompleteness(checkpoint.completeUpTo ?? []);
     for (const bucket of checkpoint.buckets) this.buckets.set(bucket.name, decodeBucket(bucket));
     const announced = new Map<BucketName, VersionVector>();
     for (const member of checkpoint.members) {

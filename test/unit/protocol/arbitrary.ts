@@ -276,6 +276,12 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   shuffled: messageOf('shuffled', { id: count, partialViewPeers: count, addresses }),
   probed: messageOf('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
   joinView: messageOf('joinView', {}),
+  routes: messageOf('routes', {
+    changes: fc.uniqueArray(fc.record({ peer, hops: fc.option(count) }), {
+      selector: (row) => row.peer,
+      maxLength: 3,
+    }),
+  }),
   topicSeqs: messageOf('topicSeqs', {
     senders: fc.array(fc.record({ sender: peerSession, seq, ageMs: count }), { maxLength: 3 }),
   }),
