@@ -15,6 +15,11 @@ import type { Transport } from '../net/transport.ts';
  */
 const MAX_TURN_BYTES = 512 * 2 ** 10;
 const MAX_TURN_WRITES = 2000;
+/**
+ * A patch writes a whole value, whose size is unknown until its turn. It counts as this share of the largest value,
+ * so that a turn has few patches and back-pressure can act between the turns.
+ */
+const PATCH_SHARE = 1 / 128;
 /** Received messages are background work for the application, so their turns hold at most one full delta chunk. */
 const MAX_RECEIVED_TURN_BYTES = 64 * 2 ** 10;
 /**
@@ -128,15 +133,19 @@ export class Inbox {
    * @returns true if the write starts a new queue entry, or false if it joins the last entry
    */
   write(write: LocalWrite, bytes: number, isLaterPart = false): boolean {
+    let turnBytes = bytes;
+    for (const op of write.ops) {
+      if ('patch' in op) turnBytes += PATCH_SHARE * op.maxBytes;
+    }
     const last = this.#inputs.at(-1);
     const hasCapacity = this.#turnBytes < MAX_TURN_BYTES && this.#turnWrites < MAX_TURN_WRITES;
     if (last?.kind === 'writes' && (hasCapacity || isLaterPart)) {
       (last.writes as LocalWrite[]).push(write);
-      this.#turnBytes += bytes;
+      this.#turnBytes += turnBytes;
       this.#turnWrites += write.ops.length;
       return false;
     }
-    this.#turnBytes = bytes;
+    this.#turnBytes = turnBytes;
     this.#turnWrites = write.ops.length;
     this.#inputs.push({ kind: 'writes', writes: [write] });
     return true;

@@ -18,6 +18,7 @@ import { counterValue } from '../../model/policies/counter.ts';
 import type { WriteContent, WriterState } from '../../model/policies/policy.ts';
 import type { Stamp } from '../../model/timestamp.ts';
 import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-size.ts';
+import { MAX_BATCH_BYTES } from '../../protocol/limits.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { isExhausted } from '../core/hybrid-clock.ts';
 import { readClusterTime, findClockError } from '../core/clock-offset.ts';
@@ -237,10 +238,12 @@ export class LocalWriter {
       this.#validateInOrder(turn, bucket, ops, planned);
       return { bucket, ops, prepared: [], planned };
     }
+    let patchedLength = 0;
     const prepared = ops.map((op) => {
       const validated = this.#prepare(turn, bucket, op);
       this.#checkHorizon(turn, op.key, validated.content?.above);
       if (validated.content) planned.push(plan(op.key, validated.content));
+      if ('patch' in op) patchedLength = addPatchedLength(patchedLength, validated.content, planned);
       return validated;
     });
     return { bucket, ops, prepared, planned };
@@ -266,6 +269,7 @@ export class LocalWriter {
     const { clock, writerId } = this.#core;
     const simulated = new Map<string, Cell>();
     const simulatedStamps = new Map<string, Stamp>();
+    let patchedLength = 0;
     for (const [i, op] of ops.entries()) {
       const { cell, content } = this.#prepare(turn, bucket, op, simulated.get(op.key));
       if (!content) continue;
@@ -276,6 +280,7 @@ export class LocalWriter {
       const replacesEarlierOp = content.above === simulatedStamps.get(op.key);
       if (!replacesEarlierOp) this.#checkHorizon(turn, op.key, content.above);
       planned.push(plan(op.key, content));
+      if ('patch' in op) patchedLength = addPatchedLength(patchedLength, content, planned);
       // No real write has such a high sequence number.
       const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
       const lowerBound = content.above ?? clock.last;
@@ -475,6 +480,21 @@ const plan = (key: string, { value, context, meta, above }: WriteContent): Plann
   meta,
   above,
 });
+
+/**
+ * Small patches can have large results, so an oversized batch must fail before all of them are built.
+ * @returns the length of the results so far
+ * @throws RumeurError `TOO_LARGE`
+ */
+function addPatchedLength(
+  length: number,
+  content: WriteContent | undefined,
+  planned: readonly Planned[],
+): number {
+  const total = length + (content?.value?.length ?? 0);
+  if (total > MAX_BATCH_BYTES) checkBatchSize(planned);
+  return total;
+}
 
 /** Makes `seq` the sequence number of the bucket's next local write. */
 function skipToSeq(bucket: BucketState, seq: number): void {

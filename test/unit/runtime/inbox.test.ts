@@ -16,6 +16,12 @@ function drain(inbox: Inbox): ReplicaInput[] {
 }
 
 describe('Inbox', () => {
+  test('splits small patches into turns, because each may rewrite a large value', () => {
+    const inbox = new Inbox(NO_BACKPRESSURE);
+    for (let i = 0; i < 640; i++) inbox.write({ bucket, ops: [{ key: 'k', patch: [], maxBytes: MB }] }, 1);
+    expect(inbox.length).toBe(10);
+  });
+
   test('returns inputs in order, and merges consecutive inputs of the same kind', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
     const write = (n: number) => ({ bucket, ops: [{ key: `k${n}`, value: null }] });
