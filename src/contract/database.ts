@@ -144,7 +144,8 @@ export interface KeyValueStore extends KeyReader {
    * ```
    *
    * The bucket must have the policy `record`, `lww` or `leader`. In a healthy cluster, concurrent patches of
-   * different fields lose nothing. Only `record` also merges them across a partition, or with a concurrent `set`.
+   * different fields lose nothing. Only `record` also merges them across a partition. In an `lww` bucket, a
+   * concurrent set, delete or invalidation at another peer wins against a patch.
    * @throws `NOT_FOUND` if the key is absent; `VALUE_INVALID` if its value or `fields` is no object, or for a field
    *   named `__proto__`; `ARGUMENT_INVALID` for a field that is `undefined`; `TOO_LARGE` if the result would be;
    *   `INVALID_STATE` for an ephemeral key; the errors of `set`

@@ -1,6 +1,11 @@
 /** Validates the arguments of a patch. Browsers load this module, so it must not load Zod. */
 import { invalidArgument, RumeurError } from '../model/base/errors.ts';
-import { describeJsonType, getPropertyText, listProperties } from '../model/base/json-text.ts';
+import {
+  describeJsonType,
+  formatProperty,
+  getPropertyText,
+  listProperties,
+} from '../model/base/json-text.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import type { FieldChange } from '../model/write-op.ts';
 import { quote } from '../plumbing/did-you-mean.ts';
@@ -52,7 +57,7 @@ export function formatFieldChanges(changes: Iterable<FieldChange>): { fields: st
   const remove: string[] = [];
   for (const [name, text] of changes) {
     if (text === null) remove.push(name);
-    else properties.push(`${JSON.stringify(name)}:${text}`);
+    else properties.push(formatProperty(name, text));
   }
   return { fields: `{${properties.join(',')}}`, remove };
 }

@@ -2,7 +2,7 @@
  * Patches work on JSON text. Parsing the object would round its long integers, and reorder numeric names.
  */
 import { RumeurError } from './base/errors.ts';
-import { describeJsonType, listProperties } from './base/json-text.ts';
+import { describeJsonType, formatProperty, readName, splitJson } from './base/json-text.ts';
 import { measureValueBytes } from './base/stored-value.ts';
 import type { Cell } from './cell.ts';
 import { dotToText } from './vector/dot.ts';
@@ -41,12 +41,20 @@ export function applyPatch(op: PatchOp, current: string): string {
 /** Like `applyPatch`, without a limit on the size. */
 export function changeFields({ key, patch }: Pick<PatchOp, 'key' | 'patch'>, current: string): string {
   if (!current.startsWith('{')) throw createNoObjectError(key, current);
-  const fields = new Map(listProperties(current));
-  for (const [name, text] of patch) {
-    if (text === null) fields.delete(name);
-    else fields.set(name, text);
+  const changes = new Map(patch);
+  const properties: string[] = [];
+  const applyChange = (name: string): void => {
+    const text = changes.get(name);
+    if (text) properties.push(formatProperty(name, text));
+    // A second property of that name is dropped.
+    changes.set(name, null);
+  };
+  for (const property of splitJson(current)) {
+    const name = readName(property);
+    if (changes.has(name)) applyChange(name);
+    else properties.push(property);
   }
-  const properties = Array.from(fields, ([name, text]) => `${JSON.stringify(name)}:${text}`);
+  for (const [name] of patch) applyChange(name);
   return `{${properties.join(',')}}`;
 }
 

@@ -38,6 +38,8 @@ export function splitJson(json: string): string[] {
 export const listProperties = (json: string): JsonProperty[] =>
   splitJson(json).map((property) => [readName(property), readValue(property)]);
 
+export const formatProperty = (name: string, value: string): string => `${JSON.stringify(name)}:${value}`;
+
 /** Returns the JSON text of an object's property. If several properties have the name, the last one wins. */
 export function getPropertyText(json: string, name: string): string | undefined {
   for (const property of splitJson(json).reverse()) {
@@ -46,7 +48,8 @@ export function getPropertyText(json: string, name: string): string | undefined 
   return undefined;
 }
 
-const readName = (property: string): string => readString(property, property.indexOf('"'));
+/** @param property a part that `splitJson` returns for an object */
+export const readName = (property: string): string => readString(property, property.indexOf('"'));
 
 function readValue(property: string): string {
   const nameEnd = findClosingQuote(property, property.indexOf('"'));
