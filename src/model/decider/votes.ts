@@ -45,7 +45,7 @@ export interface Claim extends Voter {
 /** `busy`: the claimant must ask again. Otherwise the voter first recalls its vote from `holder`, if there is one. */
 type VoteStart = 'busy' | { readonly holder: PeerId | undefined };
 
-const isOlder = (a: Ticket, b: Ticket): boolean => a.at < b.at || (a.at === b.at && a.peer < b.peer);
+export const isOlder = (a: Ticket, b: Ticket): boolean => a.at < b.at || (a.at === b.at && a.peer < b.peer);
 
 export class Votes {
   /** The claims of this peer that are granted or unanswered. */

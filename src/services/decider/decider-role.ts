@@ -2,7 +2,7 @@ import { waitAtMost } from '../../plumbing/async/abort.ts';
 import { ConditionVariable } from '../../plumbing/async/condition-variable.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
 import type { PeerId } from '../../model/base/ids.ts';
-import { type Claim, type Ticket, Votes } from '../../model/decider/votes.ts';
+import { type Claim, isOlder, type Ticket, Votes } from '../../model/decider/votes.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { DecidedCopy } from './decided-copy.ts';
 import type { VoteHandlers, VoteReply } from './decider.ts';
@@ -13,6 +13,8 @@ import type { VoteTransport } from './decider-operations.ts';
 const RETRY_MS = 20;
 /** A voter takes its vote back after this time, even if the holder has not responded. */
 const MAX_RECALL_WAIT_MS = 2_000;
+/** A claim waits this long for the recalls of younger ones. With its own recall, it stays below `MAX_CLAIM_WAIT_MS`. */
+const MAX_VOTER_WAIT_MS = 500;
 
 /** Runs `Votes` for one stored bucket. Each vote carries the writes of its voter and of its last holder. */
 export class DeciderRole implements VoteHandlers {
@@ -21,6 +23,9 @@ export class DeciderRole implements VoteHandlers {
   readonly #transport: VoteTransport;
   readonly #votes = new Votes();
   readonly #granted = new ConditionVariable();
+  readonly #voted = new ConditionVariable();
+  /** The claim for which this peer is recalling its vote. */
+  #served: Ticket | undefined;
   readonly #running = new Set<Promise<unknown>>();
   /** The decisions that wait for the votes. */
   #waiting: (() => void)[] = [];
@@ -95,10 +100,18 @@ export class DeciderRole implements VoteHandlers {
   }
 
   async vote(claimant: Ticket): Promise<VoteReply> {
+    // Younger claims repeat after each refusal, and could keep this voter busy whenever the oldest one arrives.
+    const waitUntil = performance.now() + MAX_VOTER_WAIT_MS;
+    while (this.#served && isOlder(claimant, this.#served) && performance.now() < waitUntil) {
+      await waitAtMost(this.#voted.wait(), waitUntil - performance.now());
+    }
     const started = this.#votes.startVote(claimant.peer);
     if (started === 'busy') return undefined;
+    this.#served = claimant;
     const isGranted = started.holder === undefined || (await this.#recall(started.holder, claimant));
     this.#votes.endVote(claimant.peer, isGranted);
+    this.#served = undefined;
+    this.#voted.notify();
     return isGranted ? this.#copy.readVector() : undefined;
   }
 
