@@ -136,7 +136,9 @@ async function commit(
   }
   const items = [...checks, ...writes];
   try {
-    const result = await guard.call('txn', [items], { signal });
+    // Gossip buckets would accept writes without checks, but are not serializable.
+    const consistency = checks.length === 0 ? 'linearizable' : undefined;
+    const result = await guard.call('txn', [items], { signal, consistency });
     if (result.ok) return undefined;
     const description = `${describeKey(result.failed[0])} changed after it was read`;
     return { keys: result.failed.map(toKeyId), description };

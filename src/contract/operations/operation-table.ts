@@ -129,7 +129,7 @@ export const OPERATION_TABLE: Readonly<Record<OperationName, OperationTraits>> =
   decr: write('key', JWT, 'acks', 2, 'increment'),
   sadd: write('key', JWT, 'visible', 2, 'addMembers'),
   srem: write('key', JWT, 'visible', 2, 'removeMembers'),
-  txn: write('transaction', NO_JWT),
+  txn: write('transaction', JWT),
   lostKeys: read('connection', JWT),
 
   keys: { ...read('range', JWT, 'consistency', 0), isScan: true },

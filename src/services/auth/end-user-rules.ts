@@ -21,7 +21,7 @@ const FORBIDDEN_OPTIONS = ['tags', 'lease'] as const;
 /** A call keeps its place among the pending requests of all subjects, even after its client has left. */
 const MAX_SUBJECT_TIMEOUT_MS = 30_000;
 
-const forbid = (feature: string): RumeurError =>
+export const forbidForJwt = (feature: string): RumeurError =>
   new RumeurError('FORBIDDEN', `a JWT cannot use ${feature}`, {
     hint: 'make this call in your backend, with a token from `rumeur token create`',
   });
@@ -40,7 +40,7 @@ function addsTags(change: unknown): boolean {
 export function checkKeptTags(op: PutOp, visible: Cell): void {
   checkPrecondition(visible, op);
   const storedTags = visible.at(-1)?.meta?.tags ?? [];
-  if (!isDeepStrictEqual([...(op.tags ?? [])], [...storedTags])) throw forbid('new tags');
+  if (!isDeepStrictEqual([...(op.tags ?? [])], [...storedTags])) throw forbidForJwt('new tags');
 }
 
 const hasSeveralWildcards = (pattern: unknown): boolean =>
@@ -52,13 +52,13 @@ export function findEndUserRefusal(
   firstArgument: unknown,
   options: Options,
 ): RumeurError | undefined {
-  if (!findTraits(name)?.allowsJwt) return forbid(`the operation "${name}"`);
+  if (!findTraits(name)?.allowsJwt) return forbidForJwt(`the operation "${name}"`);
   const option = FORBIDDEN_OPTIONS.find((candidate) => options[candidate] !== undefined);
-  if (option) return forbid(`the option "${option}"`);
-  if (Array.isArray(firstArgument) && firstArgument.some(addsTags)) return forbid('the option "tags"');
+  if (option) return forbidForJwt(`the option "${option}"`);
+  if (Array.isArray(firstArgument) && firstArgument.some(addsTags)) return forbidForJwt('the option "tags"');
   // The peer matches every message against every pattern, and only a second `*` makes it search the topic.
   if (name === 'subscribe' && hasSeveralWildcards(firstArgument)) {
-    return forbid('a pattern with more than one "*"');
+    return forbidForJwt('a pattern with more than one "*"');
   }
   return undefined;
 }

@@ -14,7 +14,7 @@ import type { Config } from '../../config/config.ts';
 import { sleep } from '../../plumbing/async/abort.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { SpecWithTraits } from '../../contract/operations/operation-table.ts';
-import { getBucket } from '../../contract/shared-options.ts';
+import { getBucket, type Options } from '../../contract/shared-options.ts';
 import { listFieldChanges } from '../../contract/patch-fields.ts';
 import type { PatchOptions } from '../../contract/types/options.ts';
 import { changeFields } from '../../model/patch.ts';
@@ -28,7 +28,14 @@ import { PRESENT, toSetMemberKey } from '../../model/policies/set.ts';
 import { covers, type Grant, SOME_KEY } from '../../model/security/grant.ts';
 import { filterVisible, type ReadClock } from '../../model/ttl.ts';
 import type { StoredValue } from '../../model/base/stored-value.ts';
-import { checkPrecondition, estimateOpSize, type PutOp, type RawPutOp } from '../../model/write-op.ts';
+import {
+  checkPrecondition,
+  estimateOpSize,
+  type IncrementOp,
+  type PatchOp,
+  type PutOp,
+  type RawPutOp,
+} from '../../model/write-op.ts';
 import { dotToText } from '../../model/vector/dot.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { Engine } from '../../runtime/engine.ts';
@@ -61,6 +68,11 @@ interface SubjectCall extends WaitingCall {
   };
   readonly operation: SpecWithTraits;
 }
+
+type CountedOp = RawPutOp | IncrementOp | Pick<PatchOp, 'key' | 'patch'>;
+
+/** What an op will store. For a patch, `fields` is the text of the fields that it sets. */
+type PredictedPut = RawPutOp & { readonly fields?: string };
 
 /** One try to admit a call. Times are from `performance.now`. */
 interface Attempt {
@@ -152,8 +164,7 @@ export class SubjectStorage {
     start: () => MaybePromise<R>,
     attempt: Attempt,
   ): Promise<R> {
-    const isPatch = write.operation.traits?.effect === 'patch';
-    const ops = isPatch ? [this.#predictPatch(write, bucket)] : listOps(write, bucket.policy);
+    const ops = listOps(write, bucket.policy).map((op) => this.#predictPut(op, bucket));
     for (const op of ops as readonly PutOp[]) {
       if (op.tags) checkKeptTags(op, filterVisible(this.#reads.reader.cell(bucket, op.key), this.#clock));
     }
@@ -206,14 +217,15 @@ export class SubjectStorage {
     return ended.then(() => result);
   }
 
-  /** Describes a patch as a put. A pending write of the key may change the result, which `#measureGrowths` allows for. */
-  #predictPatch({ args, options }: SubjectCall, bucket: BucketState): RawPutOp {
-    const [key, fields] = args as [string, string];
-    const { remove } = options as PatchOptions;
-    const patch = listFieldChanges(fields, remove);
+  /** A pending write of the key may change the result of a patch, which `#measureGrowths` allows for. */
+  #predictPut(op: CountedOp, bucket: BucketState): PredictedPut {
+    if ('value' in op) return op;
+    const { key } = op;
+    if ('increment' in op) return { key, value: '' };
+    const fields = changeFields(op, '{}');
     const current = this.#reads.reader.read(bucket, key);
     const isObject = typeof current === 'string' && current.startsWith('{');
-    return { key, value: isObject ? changeFields({ key, patch }, current) : fields };
+    return { key, value: isObject ? changeFields(op, current) : fields, fields };
   }
 
   /** A count sees a set in a leader bucket as one key, so the cap applies to the members of each such set. */
@@ -228,7 +240,7 @@ export class SubjectStorage {
   #measureGrowths(
     write: SubjectCall,
     bucket: BucketState,
-    ops: readonly RawPutOp[],
+    ops: readonly PredictedPut[],
   ): Map<StorageArea, Growth> {
     const { subjectGrants = [] } = write.caller.auth;
     const { usesConsensus, storesSetMembers } = bucket.policy;
@@ -256,9 +268,9 @@ export class SubjectStorage {
       const hasContext = (op.context ?? write.options.context) !== undefined;
       const keepsValue = hasContext || isLeaderSetAdd(write, bucket.policy);
       // After pending writes, a patch adds at most its fields.
-      const isQueuedPatch = reserved !== undefined && write.operation.traits?.effect === 'patch';
-      const after = isQueuedPatch
-        ? predictUsage(before, { key: '', value: write.args[1] as string }, true)
+      const queuedFields = (earlier ?? reserved) ? op.fields : undefined;
+      const after = queuedFields
+        ? predictUsage(before, { key: '', value: queuedFields }, true)
         : predictUsage(before, op, keepsValue);
       changes.set(op.key, { bucket: bucket.name, key: op.key, stored, after, isPinned });
     }
@@ -402,27 +414,29 @@ const isLeaderSetAdd = ({ operation }: SubjectCall, { usesConsensus }: Policy): 
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
 function listOps(
-  { operation: { name, traits }, args, options: { ifVersion } }: SubjectCall,
+  { operation: { name, traits }, args, options }: SubjectCall,
   { storesSetMembers }: Policy,
-): readonly RawPutOp[] {
+): readonly CountedOp[] {
+  const { ifVersion, remove } = options as Options & PatchOptions;
   const key = args[0] as string;
   const condition = ifVersion === undefined ? {} : { ifVersion };
   const listMemberOps = (value: StoredValue | null): RawPutOp[] =>
     (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
   switch (traits?.effect) {
     case 'batch':
-      return args[0] as RawPutOp[];
+      return args[0] as CountedOp[];
     case 'put':
       return [{ key, value: args[1] as StoredValue, ...condition }];
     case 'delete':
       return [{ key, value: null }];
     case 'increment':
-      return [{ key, value: '' }];
+      return [{ key, increment: 0 }];
     case 'addMembers':
       return storesSetMembers ? listMemberOps(PRESENT) : [{ key, value: JSON.stringify(args[1]) }];
     case 'removeMembers':
       return storesSetMembers ? listMemberOps(null) : [{ key, value: null }];
     case 'patch':
+      return [{ key, patch: listFieldChanges(args[1] as string, remove) }];
     case 'renew':
     case 'lease':
     case undefined:

@@ -16,7 +16,7 @@ import type { BucketName } from '../../model/base/ids.ts';
 import { estimateOpSize, type WriteOp } from '../../model/write-op.ts';
 import type { OpResult } from '../../replica/core/inputs-and-effects.ts';
 import { getRemainingMs, withDeadline } from '../call-waits.ts';
-import { findDecisionDeadline } from '../decider/conditional-calls.ts';
+import { isConditional } from '../decider/is-conditional.ts';
 import { buildOperation, type Caller } from '../define-operation.ts';
 import { formatWriteId } from '../kv/reads/rows.ts';
 import { retryWhileCatchingUp } from '../kv/retry-while-catching-up.ts';
@@ -26,7 +26,14 @@ import { findPendingCopy, type GossipPart, splitIntoParts } from './gossip-parts
 import type { ParsedItem } from './items.ts';
 
 type GossipCaller = Caller<
-  'configuredDefaults' | 'decider' | 'engine' | 'kv' | 'placement' | 'sessions' | 'waitingCalls'
+  | 'configuredDefaults'
+  | 'decider'
+  | 'engine'
+  | 'kv'
+  | 'placement'
+  | 'sessions'
+  | 'storedBytes'
+  | 'waitingCalls'
 >;
 
 /** The results of each part. */
@@ -51,6 +58,7 @@ const PART = buildOperation({
   output: ({ reply }) => reply(z.unknown()),
   access: 'write',
   resource: 'content',
+  isLocal: true,
   handler: (_caller, [, handle], options) => handle(options),
 });
 
@@ -121,18 +129,23 @@ class GossipCommit {
   }
 
   async #handlePart({ bucket, ops }: GossipPart, index: number, staged: Options): Promise<PartReply> {
-    if (findDecisionDeadline(staged) !== undefined) this.#conditional.push(bucket);
+    const { auth, services } = this.#caller;
+    for (const op of ops) {
+      if ('patch' in op) services.storedBytes.chargeRewrite(auth.callerId, bucket, op.key);
+    }
+    const call = { operation: PART, args: [ops], options: staged };
+    if (isConditional(call, services.engine)) this.#conditional.push(bucket);
     this.#readyCount++;
     if (this.#readyCount === this.#parts.length) this.#committed.resolve(this.#commit());
     const committed = await this.#committed.promise;
     const written = (committed[index] ?? []).map(toItemResult);
     const options = { ...this.#options, ...(staged.acks !== undefined && { acks: staged.acks }) };
-    const results = await awaitBatchQuorum(this.#caller.services.kv, bucket, ops, written, options);
+    const results = await awaitBatchQuorum(services.kv, bucket, ops, written, options);
     return { value: { results } };
   }
 
   async #commit(): Promise<CommitResults> {
-    const { decider, kv } = this.#caller.services;
+    const { decider, engine, kv } = this.#caller.services;
     const { idempotencyKey } = this.#options;
     const writes = this.#parts.map(({ bucket, ops }) => ({
       bucket,
@@ -141,7 +154,7 @@ class GossipCommit {
     // A part of an earlier attempt may be in transit.
     const write = async (): Promise<CommitResults> =>
       retryWhileCatchingUp(() => kv.commit(writes), getRemainingMs(this.#options));
-    if (this.#conditional.length === 0) return write();
+    if (this.#conditional.length === 0 || engine.inspector.linkCount === 0) return write();
     return decider.decideHere(this.#conditional, performance.now() + getRemainingMs(this.#options), write);
   }
 }

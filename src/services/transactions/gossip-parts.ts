@@ -52,7 +52,7 @@ export function splitIntoParts(
   const parts = new Map<BucketName, GossipPart>();
   for (const [position, { bucket: userName, ...op }] of items.entries()) {
     const { name, policy, storedNames } = placement.resolve(userName ?? getBucket(options));
-    if ('version' in op) throw createCheckError(name, policy.name);
+    if ('version' in op || options.consistency === 'linearizable') throw createCheckError(name, policy.name);
     if (policy.storesSetMembers) throw createSetError(name);
     const bucket = pickShard(storedNames, op.key);
     const part = parts.getOrInsertComputed(bucket, () => ({ bucket, ops: [], positions: [] }));
@@ -65,8 +65,8 @@ export function splitIntoParts(
 const createCheckError = (bucket: string, policy: string): RumeurError =>
   new RumeurError(
     'UNSUPPORTED_BY_POLICY',
-    `a check in a transaction requires a leader bucket, but '${bucket}' has the policy "${policy}"`,
-    { hint: 'create a bucket with `bucket create <name> --policy leader`, or use `batch` with ifVersion' },
+    `a transaction with a check or a callback requires leader buckets, but '${bucket}' has the policy "${policy}"`,
+    { hint: 'create a bucket with `bucket create <name> --policy leader`, or use atomic() without check' },
   );
 
 const createSetError = (bucket: string): RumeurError =>

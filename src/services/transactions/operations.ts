@@ -1,9 +1,11 @@
 /** The entry points of transactions. */
 import * as z from 'zod';
+import { defineOption } from '../../contract/parameter-builders.ts';
 import { pickOptions } from '../../contract/shared-options.ts';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.ts';
 import { toRumeurError } from '../../model/base/errors.ts';
 import { type Caller, defineOperation, type Operation } from '../define-operation.ts';
+import { forbidForJwt } from '../auth/end-user-rules.ts';
 import { COMMIT_OPTIONS } from '../kv/writes/write-one.ts';
 import { commitInGossipBuckets } from './commit-in-gossip-buckets.ts';
 import { commitTransaction } from './commit-transaction.ts';
@@ -12,13 +14,18 @@ import { ITEMS, requireItemSupport } from './items.ts';
 import type { StepService } from './send-step.ts';
 import { TransactionRecovery } from './transaction-recovery.ts';
 
+const CONSISTENCY = defineOption(
+  '`stale`: in gossip buckets, this peer checks the conditions on its own copies. `linearizable`: refuses gossip buckets',
+  () => z.enum(['linearizable', 'stale']),
+);
+
 export const TRANSACTION_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'txn',
     summary:
       'writes keys of several gossip buckets, or checks and writes those of up to 16 leader buckets, atomically',
     args: [ITEMS],
-    options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
+    options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS, consistency: CONSISTENCY },
     output: ({ reply, changed, ackedBy }) =>
       reply(
         z.strictObject({
@@ -48,13 +55,18 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
       'kv',
       'placement',
       'sessions',
+      'storedBytes',
       'waitingCalls',
     ],
     // It must start synchronously, so that a caller's next write cannot overtake its transaction.
     handler: (caller, [items], options) => {
       requireItemSupport(caller.services.engine, items);
-      const isGossip = isInGossipBuckets(caller.services.placement, items, options);
-      return (isGossip ? commitInGossipBuckets : commitTransaction)(caller, items, options);
+      if (isInGossipBuckets(caller.services.placement, items, options)) {
+        return commitInGossipBuckets(caller, items, options);
+      }
+      // Its locks and records are tables that one end user could fill.
+      if (caller.auth.subjectGrants) throw forbidForJwt('a transaction in leader buckets');
+      return commitTransaction(caller, items, options);
     },
   }),
 ];

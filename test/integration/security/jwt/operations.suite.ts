@@ -7,7 +7,7 @@ import { JWT_CONFIG, JwtPeers, send, signer } from './jwt-peers.ts';
 
 /** The test has its own list, so that a change of the product's list needs a second look. */
 const ALLOWED = [
-  ...['get', 'entry', 'getMany', 'keys', 'entries', 'set', 'delete', 'setMany', 'batch'],
+  ...['get', 'entry', 'getMany', 'keys', 'entries', 'set', 'delete', 'setMany', 'batch', 'txn'],
   ...['incr', 'decr', 'sadd', 'srem', 'smembers', 'lostKeys', 'whoami'],
   ...['has', 'count', 'sismember', 'scard'],
   ...['watch', 'unwatch', 'publish', 'subscribe', 'unsubscribe'],
