@@ -141,7 +141,6 @@ export const KV_OPERATIONS: readonly Operation[] = [
       );
     },
   }),
-  PATCH_OPERATION,
   defineOperation({
     name: 'delete',
     summary: 'deletes a key',
@@ -159,6 +158,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       return writeOne(caller, op, options, unchanged);
     },
   }),
+  PATCH_OPERATION,
   defineOperation({
     name: 'touch',
     summary: 'sets a new TTL on a value; without `ttlMs`, the value no longer expires',

@@ -94,7 +94,7 @@ describe('the request target', () => {
 
 describe('methods', () => {
   test.each([
-    ['/key/k', 'GET, HEAD, PUT, DELETE, OPTIONS'],
+    ['/key/k', 'GET, HEAD, PUT, PATCH, DELETE, OPTIONS'],
     ['/metrics', 'GET, HEAD, OPTIONS'],
     ['/topics/news', 'GET, HEAD, POST, OPTIONS'],
   ])('%s allows %s', async (path, allow) => {

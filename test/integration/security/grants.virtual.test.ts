@@ -62,6 +62,7 @@ const MATRIX: readonly Row[] = [
   ['R', ['entry', 'you/1', carts], 'HEAD /key/you/1?bucket=carts'],
   ['R', ['entry', 'me/1', { bucket: 'none' }], 'GET /key/me/1?bucket=none'],
   ['rbkR', ['explain', 'me/1', carts], 'GET /explain/me/1?bucket=carts'],
+  ['bk', ['patch', 'me/1', {}, carts], 'PATCH /key/me/1?bucket=carts'],
   ['bk', ['touch', 'me/1', carts], 'POST /key/me/1/touch?bucket=carts'],
   ['bk', ['lease', 'me/1', carts], 'POST /key/me/1/lease?bucket=carts'],
   ['bk', ['set', 'me/1', 1, { ...carts, lease: 'x' }]],

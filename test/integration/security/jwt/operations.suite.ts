@@ -8,11 +8,12 @@ import { JWT_CONFIG, JwtPeers, send, signer } from './jwt-peers.ts';
 /** The test has its own list, so that a change of the product's list needs a second look. */
 const ALLOWED = [
   ...['get', 'entry', 'getMany', 'keys', 'entries', 'set', 'delete', 'setMany', 'batch', 'txn'],
-  ...['incr', 'decr', 'sadd', 'srem', 'smembers', 'lostKeys', 'whoami'],
+  ...['incr', 'decr', 'sadd', 'srem', 'smembers', 'patch', 'lostKeys', 'whoami'],
   ...['has', 'count', 'sismember', 'scard'],
   ...['watch', 'unwatch', 'publish', 'subscribe', 'unsubscribe'],
 ];
 const REVIEWED_OPTIONS = [
+  ...['max', 'clamp', 'remove', 'base'],
   ...['bucket', 'raw', 'siblings', 'consistency', 'since', 'purpose', 'conflicts', 'maxValueBytes'],
   ...[
     'prefix',
