@@ -13,6 +13,7 @@ import { isTombstoneChecksum } from '../../model/entry-checksum.ts';
 import { compareEntries, type Entry } from '../../model/entry.ts';
 import type { PolicyName } from '../../model/policies/policy.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
+import { HEADER_END } from '../../model/policies/record-codec.ts';
 import { hashWrite, SetHash } from '../../model/state-hash.ts';
 import { MalformedMessage } from '../../protocol/codec/fields.ts';
 import { FRAME_LENGTH_OFFSET, malformed, readHeaderSize } from '../../protocol/frame/layout.ts';
@@ -91,9 +92,11 @@ async function* readChunks(
   blocks: AsyncIterable<BackupBlock>,
 ): AsyncIterable<BackupChunk> {
   const hashes = buckets.map(() => new SetHash());
+  const withRecords = buckets.filter(({ policy }) => getPolicy(policy).mergesFields);
+  const recordBuckets = new Set(withRecords.map(({ name }) => name));
   let index = 0;
   for await (const block of blocks) {
-    const frames = decodeFrames(block);
+    const frames = decodeFrames(block, recordBuckets);
     const blockBucket = frames[0]?.bucket;
     // The blocks follow the order of the header. An empty bucket has none.
     while (index < buckets.length && buckets[index]?.name !== blockBucket) {
@@ -119,7 +122,7 @@ async function* readChunks(
   if (wrong) throw createInvalidError('corrupt', `the entries of '${wrong.name}' do not match its hash`);
 }
 
-function decodeFrames({ kind, content }: BackupBlock): Frame[] {
+function decodeFrames({ kind, content }: BackupBlock, recordBuckets: ReadonlySet<string>): Frame[] {
   if (kind !== BLOCK_KINDS.entries) throw createInvalidError('corrupt', `unexpected block of kind ${kind}`);
   const frames: Frame[] = [];
   try {
@@ -133,7 +136,7 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
       entries += frame.count;
       if (entries > MAX_BLOCK_ENTRIES) throw malformed('too many writes for its block');
       validateFrame(frame);
-      checkValues(frame);
+      checkValues(frame, recordBuckets.has(frame.bucket));
       frames.push(frame);
       rest = rest.subarray(length);
     }
@@ -144,13 +147,14 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
 }
 
 /** A rebuild stores these values as they are, so this is where they enter the cluster. */
-function checkValues(frame: Frame): void {
+function checkValues(frame: Frame, hasRecords: boolean): void {
   const { values } = frame;
   for (let i = 0; i < frame.count; i++) {
     const value = values.subarray(frame.valueEnd(i - 1), frame.valueEnd(i));
     if (value.length === 0 || value[0] === BINARY_MARK) continue;
     if (!isUtf8(value)) throw malformed('a value that is not UTF-8');
-    const isValid = isCompactJson(value, Infinity) || isJson(value.toString());
+    const json = hasRecords ? value.subarray(value.indexOf(HEADER_END) + 1) : value;
+    const isValid = isCompactJson(json, Infinity) || isJson(json.toString());
     if (!isValid) throw malformed('a value that is not JSON');
   }
 }
