@@ -24,12 +24,14 @@ export interface StoredRecord extends Deletes, Lifetime {
   readonly meta: EntryMeta | undefined;
 }
 
-const HEADER_END = '\n';
+export const HEADER_END = '\n';
 /** The removals follow this many words, and may contain spaces themselves. */
 const HEADER_WORDS = 9;
 const NO_REMOVALS: ReadonlyMap<string, RecordTime> = new Map();
-const RADIX = 36;
-const SEQ_DIGITS = 2;
+const FIRST_DIGIT = 0x30;
+const DIGIT_BITS = 6;
+const DIGIT_MASK = 0x3f;
+const CHECKSUM_DIGITS = 6;
 
 /** Returns the object of a stored value. It returns a value without a header as it is. */
 export const stripHeader = (value: string): string => value.slice(value.indexOf(HEADER_END) + 1);
@@ -41,13 +43,20 @@ export function readCreationTime(value: string | null): RecordTime | undefined {
 /** Returns the name of a property of compact JSON, as JSON text. */
 export const readName = (property: string): string => property.slice(0, findClosingQuote(property, 0) + 1);
 
-/** Identifies an entry by its checksum and its sequence number, which are both in memory. */
-export const toFingerprint = ({ check, seq }: Entry): string =>
-  check.toString(RADIX) + (seq % RADIX ** SEQ_DIGITS).toString(RADIX);
+/** Returns the printable character for 6 bits of a number. */
+const toDigit = (bits: number, position: number): number =>
+  FIRST_DIGIT + ((bits >>> (DIGIT_BITS * position)) & DIGIT_MASK);
+
+/** Identifies an entry by its checksum and the end of its sequence number, which are both in memory. */
+export function toFingerprint({ check, seq }: Entry): string {
+  let fingerprint = String.fromCharCode(toDigit(seq, 0), toDigit(seq, 1));
+  for (let i = 0; i < CHECKSUM_DIGITS; i++) fingerprint += String.fromCharCode(toDigit(check, i));
+  return fingerprint;
+}
 
 /** Whether the writer of `value` changed exactly this entry. That spares reading and comparing both. */
 export const isBuiltOn = (value: string, entry: Entry): boolean =>
-  value.startsWith(` ${toFingerprint(entry)} `, TIME_LENGTH);
+  value.startsWith(toFingerprint(entry), TIME_LENGTH + 1);
 
 /** @param parent the fingerprint of the entry that this record changes, or `''` */
 export function formatRecord(record: StoredRecord, parent: string): string {
@@ -64,9 +73,8 @@ export function formatRecord(record: StoredRecord, parent: string): string {
     shortenOptional(record.forgottenUpTo, createdAt),
     removals.size === 0 ? '' : formatRemovals(removals, createdAt),
   ];
-  // `isBuiltOn` needs the space after the parent.
-  const header = words.join(' ').trimEnd() + (parent === '' ? '' : ' ');
-  return header + HEADER_END + record.json;
+  while (words.at(-1) === '') words.pop();
+  return words.join(' ') + HEADER_END + record.json;
 }
 
 function shortenOptional(time: RecordTime, base: RecordTime): string {
@@ -83,7 +91,6 @@ function formatRemovals(removals: StoredRecord['removals'], base: RecordTime): s
 }
 
 function parseRemovals(json: string, base: RecordTime): StoredRecord['removals'] {
-  if (json === '') return NO_REMOVALS;
   const removals = new Map<string, RecordTime>();
   for (const property of splitJson(json)) {
     const name = readName(property);
@@ -109,7 +116,10 @@ export function parseRecord({ value, meta }: Entry): StoredRecord | undefined {
     deletedUpTo: expandTime(upTo, deletedAt),
     json: value.slice(end + 1),
     fieldTimes,
-    removals: parseRemovals(words.slice(HEADER_WORDS).join(' '), createdAt),
+    removals:
+      words.length > HEADER_WORDS
+        ? parseRemovals(words.slice(HEADER_WORDS).join(' '), createdAt)
+        : NO_REMOVALS,
     expiryTime: expandTime(expiry, createdAt),
     tagsTime: expandOptional(tags, createdAt),
     meta: buildMeta(meta?.expiresAt, meta?.tags),
@@ -154,10 +164,10 @@ export const toRegisterText = (value: unknown): string | null =>
 
 const fromRegister = ({ text }: Register): unknown => (text === null ? undefined : tryParseJson(text));
 
-/** A missing time means the creation, so the list ends with the last field that has changed since. */
-export function joinTimes(times: readonly string[]): string {
-  const length = times.findLastIndex((time) => time !== '') + 1;
-  return times.slice(0, length).join(',');
+/** A missing time means the creation, so this drops the empty times from the end of `times`. */
+export function joinTimes(times: string[]): string {
+  while (times.at(-1) === '') times.pop();
+  return times.join(',');
 }
 
 export function toStoredRecord({ deletedAt, deletedUpTo }: Deletes, content: RecordContent): StoredRecord {

@@ -1,21 +1,19 @@
 /* Computes the record that a local write leaves. Each change gets a time after that of what it replaces. */
 import { RumeurError } from '../base/errors.ts';
-import { compactJson, describeJsonType, listProperties, splitJson } from '../base/json-text.ts';
+import { compactJson, describeJsonType, listProperties } from '../base/json-text.ts';
 import { buildMeta } from '../entry-metadata.ts';
 import type { FieldChange, PutOp } from '../write-op.ts';
-import { joinTimes, readName, type StoredRecord, toRegisterText, toStoredRecord } from './record-codec.ts';
+import type { Changes } from './patch-record.ts';
+import { type StoredRecord, toRegisterText, toStoredRecord } from './record-codec.ts';
 import { getField, type RecordContent, type RecordState, type Register } from './record-state.ts';
-import { expandTime, findTimeAfter, maxTime, NEVER, type RecordTime, shortenTime } from './record-time.ts';
+import { findTimeAfter, maxTime, NEVER, type RecordTime } from './record-time.ts';
 
 /** A record remembers at least this many removed fields, however old their removals are. */
 export const MIN_KEPT_REMOVALS = 100;
 
-/** The JSON text of each field, or `null` to remove it, by name as JSON text. */
-type Changes = Map<string, string | null>;
-
 /** @throws RumeurError `VALUE_INVALID` */
 export function toChanges(key: string, fields: readonly FieldChange[]): Changes {
-  const changes: Changes = new Map();
+  const changes = new Map<string, string | null>();
   for (const [name, text] of fields) {
     // A program that copies the fields of a record one by one would change the prototype of its object.
     if (name === '__proto__') {
@@ -72,41 +70,6 @@ function findLatestTime({ fields, expiry, tags, forgottenUpTo }: RecordContent):
   let latest = maxTime(maxTime(expiry.time, tags.time), forgottenUpTo);
   for (const { time } of fields.values()) latest = maxTime(latest, time);
   return latest;
-}
-
-/** Returns the record after a patch. It parses only the names of the other fields. */
-export function patchRecord(record: StoredRecord, changes: Changes, now: RecordTime): StoredRecord {
-  const { createdAt } = record;
-  const properties = splitJson(record.json);
-  const times = record.fieldTimes.split(',');
-  while (times.length < properties.length) times.push('');
-  const positions = findPositions(properties, changes);
-  let latest = record.forgottenUpTo;
-  for (const position of positions.values()) {
-    latest = maxTime(latest, expandTime(times[position] as string, createdAt));
-  }
-  for (const name of changes.keys()) latest = maxTime(latest, record.removals.get(name) ?? NEVER);
-  const time = findTimeAfter(latest, now);
-  const removals = new Map(record.removals);
-  for (const [name, text] of changes) {
-    const position = positions.get(name) ?? properties.length;
-    properties[position] = text === null ? '' : `${name}:${text}`;
-    times[position] = shortenTime(time, createdAt);
-    if (text === null) removals.set(name, time);
-    else removals.delete(name);
-  }
-  const isKept = (_: string, position: number): boolean => Boolean(properties[position]);
-  const json = `{${properties.filter(isKept).join(',')}}`;
-  return { ...record, json, fieldTimes: joinTimes(times.filter(isKept)), removals };
-}
-
-function findPositions(properties: readonly string[], changes: Changes): Map<string, number> {
-  const positions = new Map<string, number>();
-  for (let i = 0; i < properties.length && positions.size < changes.size; i++) {
-    const name = readName(properties[i] as string);
-    if (changes.has(name)) positions.set(name, i);
-  }
-  return positions;
 }
 
 export function touchRecord(

@@ -10,6 +10,7 @@ import { hasValue } from '../ttl.ts';
 import type { InvalidateOp, LocalOp, PatchOp, PutOp } from '../write-op.ts';
 import { createAdmit } from './causal-merge.ts';
 import { lww } from './lww.ts';
+import { patchRecord } from './patch-record.ts';
 import {
   asPut,
   BASIC_CAPABILITIES,
@@ -36,12 +37,13 @@ import {
   forgetOldRemovals,
   MIN_KEPT_REMOVALS,
   parseObject,
-  patchRecord,
   setRecord,
   toChanges,
   touchRecord,
 } from './record-writes.ts';
 import { mergeCell, resolveRecord } from './resolve-record.ts';
+
+const MAX_BYTES_PER_CHARACTER = 3;
 
 /** A local write of one key. */
 interface RecordWrite {
@@ -74,7 +76,7 @@ export const record: Policy = {
     const context = writer.records as RecordContext;
     const now = toRecordTime(context.stamp, writer.writerId);
     const content = prepareOp({ key: op.key, cell, exists: visible.length > 0, now, context }, op);
-    return content && { ...content, above: findLowerBound(cell, writer) };
+    return content && { value: content.value, meta: content.meta, above: findLowerBound(cell, writer) };
   },
 
   // The times in the value decide every conflict, so the write keeps them.
@@ -146,8 +148,10 @@ function preparePatch(write: RecordWrite, op: PatchOp): WriteContent {
   const before = readRecord(write);
   const after = patchRecord(before, changes, write.now);
   // A merge can exceed the limit. A patch must then be able to shrink the record step by step.
-  const hasGrown = measureValueBytes(after.json) > measureValueBytes(before.json);
-  if (hasGrown) checkPatchedSize(op, after.json);
+  const mayExceedLimit = mayExceed(after.json, op.maxBytes);
+  if (mayExceedLimit && measureValueBytes(after.json) > measureValueBytes(before.json)) {
+    checkPatchedSize(op, after.json);
+  }
   return encode(write, after);
 }
 
@@ -159,6 +163,10 @@ function prepareInvalidation(write: RecordWrite, { invalidates }: InvalidateOp):
   const state = mergeStates([...states, deleteState(NO_RECORD, time)]);
   return state.content ? encode(write, toStoredRecord(state, state.content)) : toTombstone(state);
 }
+
+/** A short text needs no measuring. */
+const mayExceed = (text: string, maxBytes: number): boolean =>
+  MAX_BYTES_PER_CHARACTER * text.length > maxBytes;
 
 /** The key must have a record. */
 function readRecord({ key, cell }: RecordWrite): StoredRecord {
@@ -176,7 +184,7 @@ function encode({ key, cell, context }: RecordWrite, stored: StoredRecord): Writ
   const kept =
     stored.removals.size > MIN_KEPT_REMOVALS ? forgetOldRemovals(stored, findForgetLimit(context)) : stored;
   const value = formatRecord(kept, cell.length === 1 ? toFingerprint(cell[0] as Entry) : '');
-  const bytes = measureValueBytes(value);
+  const bytes = mayExceed(value, MAX_VALUE_BYTES) ? measureValueBytes(value) : 0;
   if (bytes <= MAX_VALUE_BYTES) return { value, meta: kept.meta };
   throw new RumeurError(
     'TOO_LARGE',
