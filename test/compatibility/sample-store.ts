@@ -16,7 +16,7 @@ import { REPOSITORY } from './golden-files.ts';
 const OWN_URL = 'http://127.0.0.1:7';
 const OTHER_URL = 'http://127.0.0.1:9';
 
-/** The released samples of this format precede the policy `record`. `sample/peer-features.ts` covers it. */
+/** The released samples of this format precede the policy `record`. Its unit test pins its stored form. */
 const BUCKETS = {
   lww: { policy: 'lww' },
   fww: { policy: 'fww' },

@@ -29,6 +29,8 @@ const VIA = ['push', 'delta', 'repair'] as const;
 
 const bucketSummary = z.object({
   ...bucketStatus.pick({ policy: true, keys: true, conflicts: true, deciders: true, writeError: true }).shape,
+  /** Between peers, it replaces a `policy` that a peer of 0.1.0 would reject. */
+  actualPolicy: bucketStatus.shape.policy.exactOptional(),
   /** For a sharded bucket: the approximate stored size of the local shards. */
   bytes: count.exactOptional(),
   /**

@@ -7,6 +7,7 @@ import type { Engine } from '../../runtime/engine.ts';
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.ts';
 import { checkLinks, Checkups } from './checkup.ts';
 import type { ClusterQuery, MonitorContext, SummaryRequest } from './cluster-query.ts';
+import { hideNewPolicies } from './policies-in-summaries.ts';
 
 /** The maximum number of recent local writes in a peer's summary. */
 const MAX_RECENT_WRITES = 4;
@@ -35,7 +36,9 @@ export class ClusterMonitor {
   nodeSummary(request: SummaryRequest = {}, checkup?: Checkup): string {
     // The next query then shows whether a slow link has recovered.
     checkLinks(this.#context.engine);
-    return JSON.stringify(this.#summarize(request, checkup));
+    const summary = this.#summarize(request, checkup);
+    const hasOutdatedPeer = this.#context.engine.inspector.findOutdatedPeer() !== undefined;
+    return JSON.stringify(hasOutdatedPeer ? hideNewPolicies(summary) : summary);
   }
 
   /** Uses only state that the peer keeps anyway, so it adds no cost to writes. */

@@ -3,6 +3,7 @@ import { VersionVector } from '../../model/vector/version-vector.ts';
 import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.ts';
 import { isJson } from '../../model/base/is-json.ts';
 import { MAX_MEMBERS } from '../../protocol/limits.ts';
+import { revealNewPolicies } from './policies-in-summaries.ts';
 
 /** A peer's summary, with decoded vectors and its estimated clock offset. */
 export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'shortened' | 'clock'> {
@@ -38,14 +39,14 @@ function toResponse(
 /** Validates the summary of another peer. Returns `undefined` if it is malformed. */
 export function parseResponse(json: unknown, requestedAt: number, now: number): PeerResponse | undefined {
   const first = nodeSummary.safeParse(json);
-  if (first.success) return toResponse(first.data, requestedAt, now);
+  if (first.success) return toResponse(revealNewPolicies(first.data), requestedAt, now);
   // The peer may run a later version. Edit `json` in place to fit this version, and parse it again.
   for (const issue of first.error.issues) {
     const isAdapted = adaptLaterVersion(json, issue);
     if (!isAdapted) return undefined;
   }
   const { data } = nodeSummary.safeParse(json);
-  return data && toResponse(data, requestedAt, now);
+  return data && toResponse(revealNewPolicies(data), requestedAt, now);
 }
 
 /**

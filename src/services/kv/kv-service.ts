@@ -48,6 +48,7 @@ import { createNotServingError } from '../../model/placement/not-serving-error.t
 import { retryWhileCatchingUp } from './retry-while-catching-up.ts';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.ts';
 import { parseBounds } from './writes/bounds.ts';
+import { requireRecordSupport } from './writes/require-record-support.ts';
 import { PendingValues } from './writes/pending-values.ts';
 import { LoadLeases } from './writes/load-leases.ts';
 import type { RuleFilter } from './tags/invalidation-rules.ts';
@@ -309,7 +310,9 @@ export class KvService implements Reads, EngineListener {
   write(name: string, ops: readonly RawWriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
     const decideBy = findDecisionDeadline(options);
     if (decideBy !== undefined) return this.#dependencies.getDecider().submit(name, { ops }, decideBy);
-    const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
+    const bucket = this.#engine.bucket(name);
+    requireRecordSupport(this.#engine, bucket, ops);
+    const bucketEngine = this.#getBucketEngine(bucket);
     const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
     const written =
       bucketEngine instanceof GossipEngine
