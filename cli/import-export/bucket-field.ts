@@ -1,7 +1,7 @@
 /** A file of plain records from several buckets names the bucket of each record in an extra field or column. */
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { getPropertyText } from '../../src/model/base/json-text.ts';
-import { changeFields } from '../../src/model/patch.ts';
+import { changeFields } from '../../src/model/base/change-fields.ts';
 import type { ImportRecord } from './record-format.ts';
 
 const BUCKET_FIELD = 'rumeurBucket';

@@ -3,17 +3,21 @@ import type { KeyValueStore } from '../contract/database.ts';
 import { getTypeTag, type ValueLimits } from '../contract/json-validation.ts';
 import { decodeValue, encodeValue } from '../contract/key-value-validation.ts';
 import { listCallKeys } from '../contract/operations/call-keys.ts';
-import { createFieldsError, formatFieldChanges, listFieldChanges } from '../contract/patch-fields.ts';
+import {
+  createFieldsError,
+  formatFieldChanges,
+  listFieldChanges,
+  quoteField,
+} from '../contract/patch-fields.ts';
 import type { PatchOptions, SetResult } from '../contract/types/options.ts';
 import type { StandardSchema } from '../contract/types/standard-schema.ts';
 import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import { listProperties } from '../model/base/json-text.ts';
-import { changeFields, createNothingToPatchError, isBaseOutdated } from '../model/patch.ts';
+import { changeFields, createNothingToPatchError, isBaseOutdated } from '../model/base/change-fields.ts';
 import type { FieldChange } from '../model/write-op.ts';
 import { addJitter, retry } from '../plumbing/async/retry.ts';
 import { describeType } from '../plumbing/describe-type.ts';
-import { quote } from '../plumbing/did-you-mean.ts';
 import { applySchema, checkRoundTrip } from './bucket-schema.ts';
 import { type CallGuard, COMPOSED_STEP } from './call-guard.ts';
 
@@ -33,7 +37,7 @@ function checkFields(fields: unknown): asserts fields is Record<string, unknown>
   const [name] = Object.entries(fields as object).find(([, value]) => value === undefined) ?? [];
   if (name === undefined) return;
   throw invalidArgument(
-    `the field ${quote(name)} of the patch is undefined`,
+    `the field ${quoteField(name)} of the patch is undefined`,
     'to keep the field, leave it out. To remove it, list its name in the option "remove"',
   );
 }

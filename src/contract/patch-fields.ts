@@ -8,7 +8,10 @@ import {
 } from '../model/base/json-text.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import type { FieldChange } from '../model/write-op.ts';
-import { quote } from '../plumbing/did-you-mean.ts';
+
+const MAX_QUOTED_FIELD_LENGTH = 64;
+
+export const quoteField = (name: string): string => JSON.stringify(name.slice(0, MAX_QUOTED_FIELD_LENGTH));
 
 /**
  * Returns the changes of a patch. If `fields` has a name twice, the last value counts.
@@ -21,7 +24,7 @@ export function listFieldChanges(fields: string, remove: readonly string[] = [])
   for (const name of remove) {
     if (changes.get(name)) {
       throw invalidArgument(
-        `the patch both sets and removes the field ${quote(name)}`,
+        `the patch both sets and removes the field ${quoteField(name)}`,
         'do only one of them',
       );
     }

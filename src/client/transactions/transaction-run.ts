@@ -9,7 +9,7 @@ import type { CallGuard } from '../call-guard.ts';
 import type { ReplyOf } from '../../contract/operations/operation-map.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 import { formatFieldChanges, listFieldChanges } from '../../contract/patch-fields.ts';
-import { changeFields, createNothingToPatchError } from '../../model/patch.ts';
+import { changeFields, createNothingToPatchError } from '../../model/base/change-fields.ts';
 import type { FieldChange } from '../../model/write-op.ts';
 import { encodeFields, parseRemove } from '../patch.ts';
 

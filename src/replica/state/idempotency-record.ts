@@ -5,7 +5,7 @@ import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command
 import type { Entry } from '../../model/entry.ts';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.ts';
 import { buildMeta } from '../../model/entry-metadata.ts';
-import { isBaseOutdated } from '../../model/patch.ts';
+import { isBaseOutdated } from '../../model/base/change-fields.ts';
 import type { LocalOp } from '../../model/write-op.ts';
 import type { WriteContent } from '../../model/policies/policy.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';

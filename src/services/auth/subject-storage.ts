@@ -17,7 +17,7 @@ import type { SpecWithTraits } from '../../contract/operations/operation-table.t
 import { getBucket, type Options } from '../../contract/shared-options.ts';
 import { listFieldChanges } from '../../contract/patch-fields.ts';
 import type { PatchOptions } from '../../contract/types/options.ts';
-import { changeFields } from '../../model/patch.ts';
+import { changeFields } from '../../model/base/change-fields.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import type { Cell } from '../../model/cell.ts';

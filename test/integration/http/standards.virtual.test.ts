@@ -101,9 +101,9 @@ describe('methods', () => {
     const options = await send('OPTIONS', path);
     expect(options.status).toBe(200);
     expect(options.headers.get('allow')).toBe(allow);
-    const patch = await send('PATCH', path);
-    expect(patch.status).toBe(405);
-    expect(patch.headers.get('allow')).toBe(allow);
+    const refused = await send(allow.includes('PATCH') ? 'POST' : 'PATCH', path);
+    expect(refused.status).toBe(405);
+    expect(refused.headers.get('allow')).toBe(allow);
   });
 
   test.each(['/changes', '/topics/news', '/metrics', '/keys'])(

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { listFieldChanges } from '../../../src/contract/patch-fields.ts';
-import { applyPatch, changeFields } from '../../../src/model/patch.ts';
+import { changeFields } from '../../../src/model/base/change-fields.ts';
+import { applyPatch } from '../../../src/model/patch.ts';
 import { resolveIncrement } from '../../../src/model/write-op.ts';
 import fc from '../../tools/properties.ts';
 
