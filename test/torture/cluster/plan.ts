@@ -4,7 +4,7 @@
  */
 import { Choices } from './choices.ts';
 
-export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
+export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader', 'record'] as const;
 export const LAYOUTS = ['config', 'everywhere', 'placed', 'sharded'] as const;
 export const INTERFACES = ['embedded', 'one-url', 'cluster-client', 'http'] as const;
 export const WORKLOADS = [
@@ -217,7 +217,7 @@ function addLongFaults(choose: Choices, plan: ClusterPlan): ClusterPlan {
   const restart = { action: 'restart-leader' as const, fault: undefined, seed: choose.nextSeed() };
   const race = { action: 'race' as const, fault: undefined, seed: plan.seed };
   const steps = [...faultSteps, restart, race, ...plan.steps.slice(0, STEPS_AFTER_LONG_FAULTS)];
-  const policies = ['fww', 'siblings', 'counter', 'set'] as const;
+  const policies = ['fww', 'siblings', 'counter', 'set', 'record'] as const;
   const buckets: PlannedBucket[] = [
     ...policies.map((policy) => ({ name: `data-${policy}`, policy, layout: 'config' as const })),
     { name: 'data-sharded', policy: 'lww', layout: 'sharded' },

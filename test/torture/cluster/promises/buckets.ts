@@ -82,6 +82,14 @@ const POLICY_TESTS: Record<PlannedBucket['policy'], PolicyTest> = {
     await store.set(key, 'right', { context });
     assert.deepEqual(await readSiblings(store, key), ['left', 'right']);
   },
+  async record(store, key) {
+    await assertRefused(store.set(key, 'no object'), 'VALUE_INVALID');
+    await store.set(key, { old: 1 });
+    await store.delete(key);
+    await store.set(key, { kept: 1, removed: 1 });
+    await store.patch(key, { added: 1 }, { remove: ['removed'] });
+    assert.deepEqual(await store.get(key), { kept: 1, added: 1 });
+  },
   async counter(store, key) {
     await Promise.all([store.incr(key, 1), store.incr(key, 10, { idempotencyKey: key })]);
     await store.incr(key, 10, { idempotencyKey: key });
@@ -100,7 +108,7 @@ export async function readSiblings(store: Bucket, key: string): Promise<unknown[
 
 function write(store: Bucket, { policy }: PlacedBucket, key: string): Promise<unknown> {
   if (policy === 'counter') return store.incr(key);
-  return policy === 'set' ? store.sadd(key, 'member') : store.set(key, 'refused');
+  return policy === 'set' ? store.sadd(key, 'member') : store.set(key, { field: 'refused' });
 }
 
 async function testRefusals({ db, group }: Site, bucket: PlacedBucket, key: string): Promise<void> {

@@ -29,7 +29,7 @@ function writeVisibly(
   const options = { bucket: name, acks: plan.hasPartialView ? 'visible' : undefined };
   if (policy === 'set') return db.sadd(key, 'member', options);
   if (policy === 'counter') return db.incr(key, 1, options);
-  return db.set(key, 'value', options);
+  return db.set(key, { field: 'value' }, options);
 }
 
 /**

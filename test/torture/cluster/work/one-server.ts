@@ -22,6 +22,7 @@ const KEY_KINDS: Record<PlannedBucket['policy'], readonly KeyKind[]> = {
   set: ['set'],
   leader: ['value', 'object', 'counter', 'set'],
   siblings: [],
+  record: ['object'],
 };
 
 /** Returns a target for each kind of key that the bucket can store. */

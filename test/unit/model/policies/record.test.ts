@@ -119,8 +119,8 @@ describe('for random histories', () => {
       return site.write({ key, value: JSON.stringify({ [name]: value }), ...expiry, ...tags }, elapsedMs);
     }
     if (choice === 4) return site.write({ key, touch: true, ...expiry }, 0);
-    if (choice > 5 || random.float() < 0.7)
-      return site.patch({ [name]: value, b: random.pick([undefined, [{}]]) }, 0);
+    const isSmall = choice > 5 || random.float() < 0.7;
+    if (isSmall) return site.patch({ [name]: value, b: random.pick([undefined, [{}]]) }, 0);
     const removals = Array.from({ length: MIN_KEPT_REMOVALS }, (_, i) => [`${now} ${i}`, undefined]);
     return site.patch(Object.fromEntries(removals) as object, 0);
   }
