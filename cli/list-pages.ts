@@ -22,7 +22,14 @@ export function listPages<N extends ListingName>(
   args: ArgsOf<N>,
   options: OptionsOf<N>,
 ): AsyncGenerator {
-  return readPages<unknown>((after) => client.call<N>(event, ...args, { ...options, after }));
+  // The first listing by tag waits until the peer has indexed the whole bucket.
+  const hasTag = 'tag' in options && options.tag !== undefined;
+  return readPages<unknown>((after) => {
+    const page = { ...options, after };
+    return hasTag
+      ? client.callWithin<N>(Infinity, event, ...args, page)
+      : client.call<N>(event, ...args, page);
+  });
 }
 
 /** Like `listPages`, but ends after `limit` rows in total. */

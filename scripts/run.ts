@@ -26,6 +26,7 @@ const PROGRAMS: Record<string, Record<string, Program>> = {
       'bench/scenarios/large-store.ts',
       'memory, restart, join, backup and compaction of a large store',
     ],
+    finding: ['bench/scenarios/finding.ts', 'count, tags and sismember among 10,000 and a million keys'],
     'lone-write': ['bench/scenarios/lone-write.ts', 'the functions that one set runs'],
     visible: ['bench/scenarios/visible.ts', 'visible writes among 3, 10 and 20 peers'],
     'rate-limit': ['bench/scenarios/rate-limit.ts', 'requests that an attacker gets through a rate limit'],

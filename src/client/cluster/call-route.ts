@@ -93,6 +93,10 @@ export function mustFollowStream(call: CallRoute, stream: CallRoute): boolean {
 /** A qualified name has the form `<name>@<id>`. */
 const getBucketName = ({ bucket }: CallRoute): string | undefined => bucket?.split('@')[0];
 
+/** The first listing by tag waits until the peer has indexed the whole bucket. */
+export const hasNoTimeLimit = ({ traits, options }: CallRoute): boolean =>
+  traits.isLong === true || (traits.isScan === true && options['tag'] !== undefined);
+
 /** Whether the call administers or describes a peer, as opposed to accessing data. */
 export const isAdminCall = ({ target }: CallRoute): boolean =>
   target === 'first' || target === 'first-available';

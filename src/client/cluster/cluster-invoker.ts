@@ -11,7 +11,7 @@ import { createLostError } from '../connection-errors.ts';
 import { checkInput } from '../request-checks.ts';
 import { CallOrder, type OrderTicket } from '../../contract/operations/call-order.ts';
 import { CallWindow, getRemainingMs, type QueuedCall } from '../flow/call-window.ts';
-import { type CallRoute, describeCall, isAdminCall, mustFollowStream } from './call-route.ts';
+import { type CallRoute, describeCall, hasNoTimeLimit, isAdminCall, mustFollowStream } from './call-route.ts';
 import type { ClusterEndpoint } from './cluster-endpoint.ts';
 import type { EndpointPool } from './endpoint-pool.ts';
 import { ResumingStream, type StreamStart } from './resuming-stream.ts';
@@ -125,7 +125,7 @@ export class ClusterInvoker implements Invoker {
   ): Promise<ReplyOf<N, 'stored'>> {
     checkInput([...args, options]);
     const route = describeCall(name, args, options, isPinned);
-    const { subject, isWrite, isLong } = route.traits;
+    const { subject, isWrite } = route.traits;
     const isMessage = subject === 'message';
     const expires = isWrite && !isMessage && !isAdminCall(route);
     const onPeer = findPeerListener();
@@ -141,7 +141,7 @@ export class ClusterInvoker implements Invoker {
         requires: isWrite && isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined,
         session: session?.getToken(),
       };
-      const timeoutMs = isLong ? Infinity : getRemainingMs(call.deadline);
+      const timeoutMs = hasNoTimeLimit(route) ? Infinity : getRemainingMs(call.deadline);
       onPeer?.({ id: endpoint.report?.id, name: endpoint.report?.name, url: endpoint.url });
       return endpoint.send({ name, args, options, header, timeoutMs });
     };

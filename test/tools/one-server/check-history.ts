@@ -13,7 +13,8 @@
 export type Content = string | number | readonly string[] | null;
 
 export type KeyOp = { readonly idempotencyKey?: string | undefined } & (
-  | { readonly do: 'read' }
+  | { readonly do: 'read' | 'count' | 'count tagged' | 'scard' }
+  | { readonly do: 'sismember'; readonly member: string }
   /** `ifValue` stands for `ifVersion`, so each write must have a value of its own. */
   | { readonly do: 'set'; readonly value: Content; readonly isTagged?: boolean; readonly ifValue?: Content }
   | { readonly do: 'delete'; readonly ifValue?: Content }
@@ -64,6 +65,8 @@ const EMPTY: ServerState = { content: null, isTagged: false, results: {} };
 
 const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
+const listMembers = (content: Content): readonly string[] => (content ?? []) as readonly string[];
+
 function execute(state: ServerState, op: KeyOp): Outcome {
   const { content } = state;
   const store = (next: Content, isTagged = false): ServerState => ({ ...state, content: next, isTagged });
@@ -71,6 +74,14 @@ function execute(state: ServerState, op: KeyOp): Outcome {
   switch (op.do) {
     case 'read':
       return [state, content];
+    case 'count':
+      return [state, Number(content !== null)];
+    case 'count tagged':
+      return [state, Number(state.isTagged)];
+    case 'scard':
+      return [state, listMembers(content).length];
+    case 'sismember':
+      return [state, Number(listMembers(content).includes(op.member))];
     case 'set':
       return [store(op.value, op.isTagged), true];
     case 'delete':
@@ -92,7 +103,7 @@ function execute(state: ServerState, op: KeyOp): Outcome {
     }
     case 'sadd':
     case 'srem': {
-      const members = new Set(content as readonly string[] | null);
+      const members = new Set(listMembers(content));
       if (op.do === 'sadd') members.add(op.member);
       else members.delete(op.member);
       return [store(members.size > 0 ? [...members].sort() : null), true];
@@ -134,7 +145,9 @@ function isLinearizable(history: readonly KeyCall[]): boolean {
   return fits([...calls.keys()], EMPTY);
 }
 
-const isRead = ({ op, result }: KeyCall): boolean => op.do === 'read' || result === false;
+const READS: readonly KeyOp['do'][] = ['read', 'count', 'count tagged', 'scard', 'sismember'];
+
+const isRead = ({ op, result }: KeyCall): boolean => READS.includes(op.do) || result === false;
 
 /** Returns the first way in which the history of a key differs from one server. The key must start absent. */
 export function checkHistory(

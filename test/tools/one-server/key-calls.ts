@@ -56,6 +56,21 @@ function read(send: (db: Store) => Promise<unknown>): PlannedCall {
   return { op: { do: 'read' }, group: 'read', send: async (db) => toContent(await send(db)) };
 }
 
+/** The checker takes `false` for a failed condition, so each answer becomes a number. */
+function find(
+  op: KeyOp,
+  ask: (db: Database) => Promise<number | boolean>,
+  path: string,
+  query: object,
+): PlannedCall {
+  async function askOverHttp(db: HttpDataClient): Promise<number | boolean> {
+    const reply = await db.send<{ count: number } | boolean>('GET', path, query);
+    return typeof reply === 'boolean' ? reply : reply.count;
+  }
+  const send = async (db: Store) => Number(await (db instanceof HttpDataClient ? askOverHttp(db) : ask(db)));
+  return { op, group: 'read', send };
+}
+
 function write(op: KeyOp, group: PlannedCall['group'], send: (db: Store) => Promise<unknown>): PlannedCall {
   return { op, group, send: (db) => send(db).then(() => true) };
 }
@@ -90,6 +105,28 @@ const READS: Calls = {
   get: ({ bucket, key }) => read((db) => db.get(key, { bucket })),
   getMany: ({ bucket, key }) => read(async (db) => (await db.getMany([key], { bucket }))[0]),
   entries: (context) => read((db) => scan(db, context)),
+  count({ bucket, key }) {
+    const range = { bucket, prefix: key };
+    return find({ do: 'count' }, (db) => db.count(range), '/count', range);
+  },
+};
+
+const countTagged: Calls[string] = ({ bucket, key }) => {
+  const range = { bucket, tag: key };
+  return find({ do: 'count tagged' }, (db) => db.count(range), '/count', range);
+};
+
+const SET_READS: Calls = {
+  scard: ({ bucket, key }) =>
+    find({ do: 'scard' }, (db) => db.scard(key, { bucket }), `/scard/${encodeURIComponent(key)}`, { bucket }),
+  sismember({ bucket, key, pick }) {
+    const member = pick(MEMBERS);
+    const ask = (db: Database) => db.sismember(key, member, { bucket });
+    return find({ do: 'sismember', member }, ask, `/sismember/${encodeURIComponent(key)}`, {
+      bucket,
+      member,
+    });
+  },
 };
 
 const readEntry: Calls[string] = ({ bucket, key, latest }) =>
@@ -229,9 +266,11 @@ const WRITES = {
 };
 
 export function listReads({ kind }: KeyTarget): Calls {
-  // Conditions need fresh versions, so half of the reads of a value return one.
+  if (kind === 'set') return { ...READS, ...SET_READS };
   if (kind !== 'value') return READS;
-  return { ...READS, entry: readEntry, 'entry again': readEntry };
+  // Conditions need fresh versions, so many reads of a value return one.
+  const entryReads = { entry: readEntry, 'entry again': readEntry, 'entry once more': readEntry };
+  return { ...READS, 'count of a tag': countTagged, ...entryReads };
 }
 
 export function listWrites({ kind, partnerBucket }: KeyTarget): Calls {

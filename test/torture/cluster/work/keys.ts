@@ -253,6 +253,17 @@ async function setWithTag(round: Round): Promise<void> {
   await round.write('set', value, () => client.db.set(key, value, { ...options, tags: [key] }));
 }
 
+/** Each value of this workload has its key as a tag. */
+async function listByTag(round: Round): Promise<void> {
+  const { key, options, model } = round;
+  const db = round.useLibraryClient();
+  const send = async (): Promise<unknown> => {
+    const [entry] = await db.entries({ ...options, tag: key }).toArray();
+    return entry?.value;
+  };
+  await round.read('entries by tag', send, (state) => model.allowsStaleRead(state));
+}
+
 async function invalidate(round: Round): Promise<void> {
   const { client, key, options } = round;
   const send = () => client.db.invalidate({ ...options, tag: key });
@@ -369,7 +380,7 @@ const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbse
 const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
 const COUNTERS = [increment, increment, incrementWithKey, createDeletableCounter, deleteCounter];
 const SESSIONS = [continueSession, repeatSessionRead];
-const TAGS = [get, setWithTag, setWithTag, invalidate];
+const TAGS = [get, listByTag, setWithTag, setWithTag, invalidate];
 
 /** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
 const OPERATIONS = {
