@@ -36,19 +36,11 @@ import {
   VALUES_AT_OFFSET,
 } from './layout.ts';
 import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.ts';
+import type { FrameSource } from './frame-source.ts';
+import { MetaTable, MIN_TABLE_WRITES } from './meta-table.ts';
 import { parseKeys } from './parse-keys.ts';
 import { unpackMetas } from './entry-metadata-codec.ts';
 import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.ts';
-
-/** Reads the bytes of a frame that is no longer in memory. */
-export interface FrameSource {
-  /** @throws if the bytes cannot be read */
-  read(at: number, length: number): Buffer;
-  /** Like `read`, for a caller that may read the adjacent bytes next. */
-  scan?(at: number, length: number): Buffer;
-  /** Reports that the bytes read differ from the bytes written. Always throws. */
-  reportCorruption(location: string): never;
-}
 
 /** The size of the largest frame that `load` reads into memory. */
 const MAX_LOADED_BYTES = 2 ** 18;
@@ -83,6 +75,7 @@ export class Frame {
   #keys: readonly string[] | undefined;
   #entries: readonly Entry[] | undefined;
   #metas: readonly (EntryMeta | undefined)[] | undefined;
+  #metaTable: MetaTable | undefined;
   #batchRuns: readonly BatchRun[] | undefined;
   /**
    * The expiry time of each write, or one number if they are all equal. It is kept when the frame is
@@ -423,7 +416,13 @@ export class Frame {
 
   meta(i: number): EntryMeta | undefined {
     if (!this.hasMeta) return undefined;
-    return this.#hasOnlyExpiries ? this.#rebuildMeta(i) : this.metas()[i];
+    if (this.#hasOnlyExpiries) return this.#rebuildMeta(i);
+    const isAtHand = this.#bytes !== undefined || lastMetas?.frame === this;
+    if (isAtHand || this.count < MIN_TABLE_WRITES) return this.metas()[i];
+    const at = this.#keysEnd + META_PREFIX;
+    this.#metaTable ??= new MetaTable(this.#readHeader().subarray(at, this.#contextsAt), this.metas());
+    if (this.#metaTable.isScanned(i)) return this.metas()[i];
+    return this.#metaTable.read(i, this.#source as FrameSource, this.#at + at);
   }
 
   readMeta(i: number): ReadMeta {

@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { FrameSource } from '../../protocol/frame/frame.ts';
+import type { FrameSource } from '../../protocol/frame/frame-source.ts';
 import { CorruptionError, type CorruptionHandler } from './corruption-error.ts';
 import { FileRemovedError, type FileSystem } from './file-system.ts';
 import type { LogRecord } from './record-codec.ts';
