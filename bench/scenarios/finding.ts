@@ -18,6 +18,7 @@ const SMALL = 10_000;
 /** The keys that a count or a listing finds. Those with the tag are spread over the whole bucket. */
 const ANSWER = 100;
 const BATCH = 1_000;
+const SHOPS = 50;
 /** A set of a leader bucket is one value, so it must stay below 1 MiB. */
 const MAX_LEADER_MEMBERS = 50_000;
 const WINDOW_MS = 100;
@@ -47,10 +48,15 @@ const toKey = (i: number): string => `order:${String(i).padStart(8, '0')}`;
 /** Selects `ANSWER` keys. */
 const PREFIX = toKey(5_000).slice(0, -2);
 
+/** V8 keeps the hash of a string that is used again, but the key of a request is a new string. */
+const copyKey = (key: string): string => key.slice(0, 1) + key.slice(1);
+
 const CALLS = {
-  get: ({ peer }, key) => peer.get(key),
+  get: ({ peer }, key) => peer.get(key, { bucket: 'default' }),
   sismember: ({ peer }, key) => peer.sismember('cards', key, { bucket: 'sets' }),
-  'get, client': ({ client }, key) => client.get(key),
+  'get, new strings': ({ peer }, key) => peer.get(copyKey(key), { bucket: 'default' }),
+  'sismember, new strings': ({ peer }, key) => peer.sismember('cards', copyKey(key), { bucket: 'sets' }),
+  'get, client': ({ client }, key) => client.get(key, { bucket: 'default' }),
   'sismember, client': ({ client }, key) => client.sismember('cards', key, { bucket: 'sets' }),
   'get, leader': ({ peer }) => peer.get('small', { bucket: 'leader' }),
   'sismember, leader': ({ peer }, key) => peer.sismember('cards', key, { bucket: 'leader' }),
@@ -68,7 +74,7 @@ async function open(folder: string, size: number): Promise<Subject> {
   for (let first = 0; first < size; first += BATCH) {
     const numbers = Array.from({ length: BATCH }, (_, i) => first + i);
     const changes = numbers.map((i) => {
-      const tags = ['orders', `receipt:${i}`, i % step === 0 ? 'wanted' : `shop:${i % 50}`];
+      const tags = ['orders', `receipt:${i}`, i % step === 0 ? 'wanted' : `shop:${i % SHOPS}`];
       return { key: toKey(i), value: { cents: i }, tags, ttlMs: TTL_MS };
     });
     await peer.batch(changes);
@@ -113,8 +119,9 @@ async function measure(subjects: readonly Subject[]): Promise<Map<string, number
   const windows = new Map(Object.keys(CALLS).map((name) => [name, subjects.map((): number[] => [])]));
   for (let round = 0; round < rounds; round++) {
     for (const [name, call] of Object.entries<Call>(CALLS)) {
-      for (const [i, subject] of subjects.entries())
+      for (const [i, subject] of subjects.entries()) {
         windows.get(name)?.[i]?.push(await runWindow(subject, call));
+      }
     }
   }
   return new Map([...windows].map(([name, series]) => [name, series.map(median)]));

@@ -3,7 +3,8 @@
  * needs no I/O returns synchronously.
  */
 import type { CallContext, Invoker, StreamItem, StreamSource } from '../contract/invoker.ts';
-import type { ArgsOf, OperationName } from '../contract/operations/operation-map.ts';
+import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.ts';
+import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { formatStoredChange, STORED_CODEC } from '../contract/value-codec.ts';
 import { StreamBuffer } from '../plumbing/async/stream-buffer.ts';
 import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.ts';
@@ -133,10 +134,17 @@ export function scheduleCalls(
   const maxWaitingBytes = Math.min(MAX_WAITING_BYTES, WAITING_HEAP_SHARE * processHeap.maxBytes);
   const window = new CallWindow({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, maxWaitingBytes);
   const scheduler = new CallScheduler(window, orderedBuckets);
-  const schedule: Invoker['call'] = (name, args, options, context) => {
+  /** @param started the reply, if the call has started already */
+  const schedule = <N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
+    options: unknown,
+    context?: CallContext,
+    started?: Promise<ReplyOf<N, 'stored'>>,
+  ): MaybePromise<ReplyOf<N, 'stored'>> => {
     const deadline = performance.now() + MAX_QUEUE_WAIT_MS;
     const call = { name, args, options, signal: context?.signal, deadline, bytes: measureArguments(args) };
-    return scheduler.run(call, () => invoker.call(name, args, options, context));
+    return scheduler.run(call, () => started ?? invoker.call(name, args, options, context));
   };
   return {
     ...invoker,
@@ -149,7 +157,11 @@ export function scheduleCalls(
       if (hasRoom && !isCrowded && scheduler.mayBypass(options)) {
         return invoker.call(name, args, options, context);
       }
-      return schedule(name, args, options, context);
+      const readsOneKey = traits.subject === 'key' && !traits.isWrite;
+      if (!readsOneKey || isCrowded || !scheduler.isIdle) return schedule(name, args, options, context);
+      // No later call can overtake a read that returns at once, so only one that waits needs a place in the order.
+      const reply = invoker.call(name, args, options, context);
+      return reply instanceof Promise ? schedule(name, args, options, context, reply) : reply;
     },
     async close(pendingCalls) {
       if (pendingCalls) await pendingCalls;

@@ -42,6 +42,11 @@ export class CallScheduler {
     return this.#orderedBuckets.has(getBucketOption(options));
   }
 
+  /** Whether `run` would start any call at once. */
+  get isIdle(): boolean {
+    return this.#order.size === 0 && !this.#window.hasRunningCalls && !this.#window.hasWaitingCalls;
+  }
+
   /** If the call need not wait, `start` runs at once, and its result or exception is passed on unchanged. */
   run<T>(call: ScheduledCall, start: () => MaybePromise<T>): MaybePromise<T> {
     const keys = this.#listOrderedKeys(call);

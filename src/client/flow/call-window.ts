@@ -67,6 +67,10 @@ export class CallWindow {
     this.#size = size;
   }
 
+  get hasRunningCalls(): boolean {
+    return this.#total.calls > 0;
+  }
+
   get hasWaitingCalls(): boolean {
     return this.#waitingBytes > 0;
   }

@@ -172,8 +172,11 @@ export class KvService implements Reads, EngineListener {
 
   hasMember(name: string, key: string, member: string, budget?: ReadBudget): MaybePromise<boolean> {
     const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
-    const read = this.#charge(budget, () => this.#reads.reader.hasMember(bucket, key, member));
     const sets = this.#getBucketEngine(bucket);
+    if (!budget && sets instanceof SetEngine && sets.isIdle) {
+      return this.#reads.reader.hasMember(bucket, key, member);
+    }
+    const read = this.#charge(budget, () => this.#reads.reader.hasMember(bucket, key, member));
     return sets instanceof SetEngine ? sets.whenApplied(read) : this.whenReadable(bucket, read);
   }
 

@@ -45,6 +45,7 @@ afterAll(() => fixture.close());
 test.each<CreateBucketOptions>([
   { policy: 'lww' },
   { policy: 'leader' },
+  { policy: 'record' },
   { policy: 'lww', on: ['shop=a'] },
   { policy: 'lww', replicas: 1, shards: 4 },
 ])('counts and lists the visible keys by tag and range, in %j', async (options) => {

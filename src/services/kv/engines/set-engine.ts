@@ -36,6 +36,11 @@ export class SetEngine implements BucketEngine {
     return this.whenApplied(() => andThen(this.#dependencies.reads.whenOrdered(this.#bucket.name), read));
   }
 
+  /** Whether `whenApplied` would run a read at once. */
+  get isIdle(): boolean {
+    return !this.#lastDelete && !this.#dependencies.engine.hasUnappliedWrites;
+  }
+
   /** Like `whenReadable`, for a read of one member, which needs no key order. */
   whenApplied<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     return this.#afterDeletes(() => andThen(this.#dependencies.engine.whenApplied(), read));
