@@ -2,7 +2,7 @@
 export interface CacheRule {
   /** The keys that start with this text. `''` selects the whole bucket. Two rules must not overlap. */
   readonly prefix: string;
-  /** A bucket with the policy `lww` or `leader`. Default: `default`. */
+  /** A bucket with the policy `lww`, `record` or `leader`. Default: `default`. */
   readonly bucket?: string | undefined;
   /**
    * The memory for these keys. Default: 32 MiB. An entry counts two bytes for each character of its key, value

@@ -76,11 +76,11 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
    */
   readonly ifVersion?: string | null | undefined;
   /**
-   * The TTL of the value in milliseconds. Default: no expiry. Requires the policy `lww` or `leader`. Each
-   * peer expires the value independently, based on the wall-clock time that its neighbours agree on.
+   * The TTL of the value in milliseconds. Default: no expiry. Requires the policy `lww`, `record` or `leader`.
+   * Each peer expires the value independently, based on the wall-clock time that its neighbours agree on.
    */
   readonly ttlMs?: number | undefined;
-  /** Up to 16 tags for invalidating several values together. Requires the policy `lww` or `leader`. */
+  /** Up to 16 tags for invalidating several values together. Requires the policy `lww`, `record` or `leader`. */
   readonly tags?: readonly string[] | undefined;
 }
 
