@@ -30,6 +30,7 @@ const PROGRAMS: Record<string, Record<string, Program>> = {
     'lone-write': ['bench/scenarios/lone-write.ts', 'the functions that one set runs'],
     visible: ['bench/scenarios/visible.ts', 'visible writes among 3, 10 and 20 peers'],
     'rate-limit': ['bench/scenarios/rate-limit.ts', 'requests that an attacker gets through a rate limit'],
+    records: ['bench/scenarios/records.ts', 'records, compared with the same objects in lww'],
     sharding: ['bench/scenarios/sharding.ts', 'a sharded bucket, compared with full replication'],
   },
   simulate: {

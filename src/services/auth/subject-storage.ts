@@ -166,7 +166,9 @@ export class SubjectStorage {
   ): Promise<R> {
     const ops = listOps(write, bucket.policy).map((op) => this.#predictPut(op, bucket));
     for (const op of ops as readonly PutOp[]) {
-      if (op.tags) checkKeptTags(op, filterVisible(this.#reads.reader.cell(bucket, op.key), this.#clock));
+      if (!op.tags) continue;
+      const cell = bucket.policy.resolve(this.#reads.reader.cell(bucket, op.key));
+      checkKeptTags(op, filterVisible(cell, this.#clock));
     }
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     const { callerId } = write.caller.auth;

@@ -46,11 +46,16 @@ export class RegisterModel {
 
   /** Records a call that removes only the values that its peer has received, such as `srem`. */
   removeObserved(status: Status): void {
+    this.changeObserved(undefined, status);
+  }
+
+  /** Records a call that may lose against an earlier write that its peer has not received. */
+  changeObserved(state: ValueState, status: Status): void {
     if (status === 'rejected') return;
     if (!this.isSettled) {
-      for (const state of this.#recent) this.#possible.add(state);
+      for (const recent of this.#recent) this.#possible.add(recent);
     }
-    this.write(undefined, status);
+    this.write(state, status);
   }
 
   /** Records a restore of the absent keys from an earlier backup. */

@@ -158,6 +158,16 @@ async function set(round: Round): Promise<void> {
   await round.write('set', value, () => client.db.set(key, value, options));
 }
 
+/** A delete wins against the change of a record whose peer has not received that delete. */
+async function setRecord(round: Round): Promise<void> {
+  const { client, key, value, options } = round;
+  const { status } = await round.call(`set ${value}`, () => client.db.set(key, { value }, options));
+  const state = toValueState({ value });
+  round.model.changeObserved(state, status);
+  // A limit: tombstones do not wait for a temporary peer, so its write may outlive a later delete.
+  if (status === 'acknowledged' && client.peer?.isTemporary) round.model.write(state, 'unknown');
+}
+
 /** The peer of the second client may not know yet that the write is committed. */
 async function setAndGetLinearizable(round: Round): Promise<void> {
   await set(round);
@@ -388,6 +398,7 @@ const OPERATIONS = {
     lww: [...VALUES, setAsynchronously],
     leader: [...VALUES, getLinearizable, setAndGetLinearizable, setAndGetLinearizable],
     fww: [setOnce],
+    record: [...READS, setRecord, setRecord, setRecord, remove, clear],
     siblings: [...READS, set, set, removeObserved],
     set: [...READS, addSetMember, addSetMember, removeSetMember, removeObserved],
   },
