@@ -28,7 +28,7 @@ export class Broadcast implements Component {
       have: (turn, link, message) => grafts.onHave(turn, link, message),
     };
     this.on = {
-      wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),
+      wrote: (turn, { bucket, entries, wasDelayed }) => pushes.publish(turn, bucket, entries, wasDelayed),
       wroteFrame: (turn, { bucket, frame }) => pushes.publishFrame(turn, bucket, frame),
       committed: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
       linked: (_turn, { link, hello }) => {

@@ -38,6 +38,7 @@ interface PushedWrites {
   /** The number of links that the writes have crossed so far, or 0 if unknown. */
   readonly hops: number;
   readonly from: Link | undefined;
+  readonly isStored?: boolean;
 }
 
 interface SelectedWrites {
@@ -67,10 +68,11 @@ export class EagerPush {
   /**
    * Pushes local writes, which must be sorted by sequence number. Each frame is encoded once, and the same
    * bytes go to the links and to the store.
+   * @param isStored whether an earlier turn has stored them
    */
-  publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
+  publish(turn: Turn, bucket: BucketState, entries: readonly Entry[], isStored = false): void {
     for (const frames of encodePushes(bucket, entries, 1)) {
-      this.#forward(turn, bucket, { frames, seqs: listSeqs(frames), hops: 0, from: undefined });
+      this.#forward(turn, bucket, { frames, seqs: listSeqs(frames), hops: 0, from: undefined, isStored });
     }
   }
 
@@ -259,10 +261,12 @@ export class EagerPush {
    * Hands the frames to the store, and sends them as one push message on each eager link that has room in its
    * send window. The other links are sent a `have` message later.
    */
-  #forward(turn: Turn, bucket: BucketState, { frames, seqs, hops, from }: PushedWrites): void {
+  #forward(turn: Turn, bucket: BucketState, { frames, seqs, hops, from, isStored }: PushedWrites): void {
     const { writerId } = frames[0];
     const count = countWrites(frames);
-    for (const frame of frames) turn.keepFrame(frame);
+    if (!isStored) {
+      for (const frame of frames) turn.keepFrame(frame);
+    }
     const targets = listZoneTargets(this.#core, turn, bucket, from);
     // A duplicate of a large value is expensive, so each neighbour requests it from one peer.
     if (frames.some(isLargeValue)) {
