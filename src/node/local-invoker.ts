@@ -133,7 +133,7 @@ export function scheduleCalls(
   const orderedBuckets = new Set(placement.listOrderedBuckets());
   const maxWaitingBytes = Math.min(MAX_WAITING_BYTES, WAITING_HEAP_SHARE * processHeap.maxBytes);
   const window = new CallWindow({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, maxWaitingBytes);
-  const scheduler = new CallScheduler(window, orderedBuckets);
+  const scheduler = new CallScheduler(window, orderedBuckets, (bucket) => placement.hasLeader(bucket));
   /** @param started the reply, if the call has started already */
   const schedule = <N extends OperationName>(
     name: N,

@@ -5,6 +5,7 @@ import {
   findPrefixAccess,
   getTextOption,
   listCallKeys,
+  listIncrementKeys,
   listReadOnlyKeys,
 } from '../../contract/operations/call-keys.ts';
 import type { KeyAccess } from '../../contract/operations/call-order.ts';
@@ -27,6 +28,8 @@ export interface CallRoute {
   readonly keys: readonly string[];
   /** From `listReadOnlyKeys`. */
   readonly readOnlyKeys: readonly string[];
+  /** From `listIncrementKeys`. */
+  readonly incrementKeys: readonly string[];
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;
 }
@@ -54,8 +57,9 @@ export function describeCall(
   }
   const target = isPinned ? 'pinned' : findTarget(traits, options);
   const readOnlyKeys = listReadOnlyKeys(name, args[0], options, keys);
+  const incrementKeys = listIncrementKeys(name, args[0], options);
   const access = findPrefixAccess(traits) ?? getAccess(traits, options);
-  return { name, traits, target, bucket, keys, readOnlyKeys, access, options };
+  return { name, traits, target, bucket, keys, readOnlyKeys, incrementKeys, access, options };
 }
 
 function getAccess(

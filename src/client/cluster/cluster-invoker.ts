@@ -194,7 +194,11 @@ export class ClusterInvoker implements Invoker {
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
     const readOnlyKeys = listOrderKeys({ keys: route.readOnlyKeys, target: route.target }, session);
-    const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readOnlyKeys);
+    const mayOverlap = route.incrementKeys.length > 0 && !this.#pool.hasLeader(route);
+    const incremented = mayOverlap
+      ? listOrderKeys({ ...route, keys: route.incrementKeys }, session)
+      : undefined;
+    const ticket = this.#order.enter(listOrderKeys(route, session), route.access, readOnlyKeys, incremented);
     const call: PendingCall<T> = {
       name: route.name,
       options: route.options,

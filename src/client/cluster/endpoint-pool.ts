@@ -294,8 +294,14 @@ export class EndpointPool {
     return this.#leaders.get(name ?? '');
   }
 
+  /** Whether an endpoint has reported the bucket of a call as a leader bucket. */
+  hasLeader(route: CallRoute): boolean {
+    return this.#findLeader(route) !== undefined;
+  }
+
+  /** A transaction counts as one in leader buckets. If it is not, the peer refuses its replay. */
   isLeaderBucket(route: CallRoute): boolean {
-    return route.traits.subject === 'transaction' || this.#findLeader(route) !== undefined;
+    return route.traits.subject === 'transaction' || this.hasLeader(route);
   }
 
   /** Replaces all connections, because `createConnection` now leads to another process. */

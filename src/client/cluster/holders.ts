@@ -1,5 +1,5 @@
 /** Finds the endpoints that serve a placed bucket. This module has no I/O, timers or clock. */
-import { isTag } from '../../contract/operations/call-keys.ts';
+import { getKeyBucket, isTag } from '../../contract/operations/call-keys.ts';
 import type { PeerReport } from '../../contract/types/peer-report.ts';
 import { findShard } from '../../model/base/find-shard.ts';
 import type { CallRoute } from './call-route.ts';
@@ -49,7 +49,7 @@ export function listCommonHolders<E extends ReportingEndpoint>(
   let common = [...endpoints];
   for (const key of route.keys) {
     if (isTag(key)) continue;
-    const holders = listHolders(endpoints, { bucket: key.slice(0, key.indexOf(' ')), keys: [key] });
+    const holders = listHolders(endpoints, { bucket: getKeyBucket(key), keys: [key] });
     if (holders.length > 0) common = common.filter((endpoint) => holders.includes(endpoint));
   }
   const isNarrowed = common.length > 0 && common.length < endpoints.length;

@@ -7,7 +7,9 @@ import { OPERATION_TABLE, type OperationTraits } from '../../contract/operations
 import {
   findPrefixAccess,
   getBucketOption,
+  getKeyBucket,
   listCallKeys,
+  listIncrementKeys,
   listReadOnlyKeys,
 } from '../../contract/operations/call-keys.ts';
 import { CallOrder, type KeyAccess } from '../../contract/operations/call-order.ts';
@@ -26,12 +28,18 @@ export class CallScheduler {
   readonly #order = new CallOrder();
   readonly #window: CallWindow;
   readonly #orderedBuckets: ReadonlySet<string>;
+  readonly #hasLeader: (bucket: string) => boolean;
 
   /**
    * @param orderedBuckets the buckets whose reads and writes the peer runs in the order of their arrival.
    *   In any other bucket, it does so only for consecutive writes.
    */
-  constructor(window: CallWindow, orderedBuckets: ReadonlySet<string>) {
+  constructor(
+    window: CallWindow,
+    orderedBuckets: ReadonlySet<string>,
+    hasLeader: (bucket: string) => boolean,
+  ) {
+    this.#hasLeader = hasLeader;
     this.#window = window;
     this.#orderedBuckets = orderedBuckets;
   }
@@ -54,7 +62,9 @@ export class CallScheduler {
     const traits = OPERATION_TABLE[call.name];
     const access = findPrefixAccess(traits) ?? getAccess(traits);
     const readOnlyKeys = listReadOnlyKeys(call.name, call.args[0], call.options, keys);
-    const ticket = this.#order.enter(keys, access, readOnlyKeys);
+    const incremented = listIncrementKeys(call.name, call.args[0], call.options);
+    const mayOverlap = incremented[0] !== undefined && !this.#hasLeader(getKeyBucket(incremented[0]));
+    const ticket = this.#order.enter(keys, access, readOnlyKeys, mayOverlap ? incremented : undefined);
     const enterWindow = (): MaybePromise<T> => this.#window.run(call, start);
     const enqueue = (resume: () => void): void => {
       ticket.onFree = resume;

@@ -71,6 +71,25 @@ export function listReadOnlyKeys(
   return keys.filter((key) => isTag(key) || writtenKeys?.has(key) === false);
 }
 
+/**
+ * Lists the keys that a transaction only increments, without a bound. In gossip buckets, such transactions may
+ * overlap and share a flush. In leader buckets, they would conflict.
+ */
+export function listIncrementKeys(name: OperationName, argument: unknown, options: unknown): string[] {
+  if (OPERATION_TABLE[name].subject !== 'transaction' || !Array.isArray(argument)) return [];
+  const otherItems = argument.filter((item) => !isUnboundedIncrement(item));
+  const otherKeys = new Set(listCallKeys(name, otherItems, options));
+  return listCallKeys(name, argument.filter(isUnboundedIncrement), options).filter(
+    (key) => !otherKeys.has(key),
+  );
+}
+
+const isUnboundedIncrement = (item: unknown): boolean =>
+  isRecord(item) && item['incr'] !== undefined && (item['min'] ?? item['max']) === undefined;
+
+/** Returns the bucket of an item of `listCallKeys`. */
+export const getKeyBucket = (key: string): string => key.slice(0, key.indexOf(' '));
+
 /** Whether an item of `listCallKeys` stands for a tag. */
 export const isTag = (key: string): boolean => key[key.indexOf(' ') + 1] === TAG_MARK;
 const isCheck = (item: unknown): boolean => isRecord(item) && item['version'] !== undefined;

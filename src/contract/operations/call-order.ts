@@ -54,12 +54,20 @@ export class CallOrder {
    * times out while it waits.
    * @param keys distinct keys. With the access `clear` or `bucket`, each one is a prefix.
    * @param readOnlyKeys those of `keys` that the call only reads, whatever its `access` is
+   * @param incrementKeys those that it only increments
    */
-  enter(keys: readonly string[], access: KeyAccess, readOnlyKeys?: readonly string[]): OrderTicket {
+  enter(
+    keys: readonly string[],
+    access: KeyAccess,
+    readOnlyKeys?: readonly string[],
+    incrementKeys?: readonly string[],
+  ): OrderTicket {
     const ticket = { access, groups: [], followers: [], blockers: 0, isFree: false, onFree: undefined };
     const readOnly = readOnlyKeys?.length ? new Set(readOnlyKeys) : undefined;
+    const incremented = incrementKeys?.length ? new Set(incrementKeys) : undefined;
     for (const key of keys) {
       if (access === 'clear' || access === 'bucket') this.#enterPrefix(ticket, key);
+      else if (incremented?.has(key)) this.#enterKey(ticket, key, 'increment');
       else this.#enterKey(ticket, key, readOnly?.has(key) ? 'read' : access);
     }
     ticket.isFree = ticket.blockers === 0;

@@ -124,6 +124,22 @@ describe('at one peer', () => {
     expect(await readSale(peer, id)).toEqual(UNSOLD);
   });
 
+  test.each(['an embedded peer', 'a remote client'])(
+    'the sales of %s share flushes, even on one counter',
+    async (kind) => {
+      const db = kind === 'a remote client' ? fixture.track(await connect(peer.url)) : peer;
+      const id = nextId();
+      const flush = jest.spyOn(DiskFileSystem.prototype, 'appendAndFlush');
+      const sales = Array.from({ length: 50 }, (_, n) =>
+        db.atomic().set(`${id}/${n}`, 1).incr(id, 1, stock).commit(),
+      );
+      expect(await db.get(id, stock)).toBe(50);
+      await Promise.all(sales);
+      expect(flush).toHaveBeenCalled();
+      expect(flush.mock.calls.length).toBeLessThan(10);
+    },
+  );
+
   test('a callback still needs leader buckets', async () => {
     const written = peer.transaction((tx) => tx.set('a', 1));
     await expect(written).rejects.toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
