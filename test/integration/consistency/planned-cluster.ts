@@ -24,12 +24,13 @@ const BUCKETS: Record<string, BucketConfig> = {};
 /** Each kind of key in each bucket that can store it. */
 export const TARGETS: Omit<KeyTarget, 'key'>[] = [];
 for (const [layout, placement] of Object.entries(LAYOUTS)) {
+  const gossipPartner = layout === 'plain' ? 'default' : undefined;
   for (const [policy, kind] of Object.entries(GOSSIP_KINDS)) {
     const bucket = `${layout}-${policy}`;
     BUCKETS[bucket] = { policy, ...placement } as BucketConfig;
-    TARGETS.push({ bucket, kind });
+    TARGETS.push({ bucket, kind, gossipPartner });
   }
-  TARGETS.push({ bucket: `${layout}-lww`, kind: 'object' });
+  TARGETS.push({ bucket: `${layout}-lww`, kind: 'object', gossipPartner });
   if (layout === 'sharded') continue;
   const bucket = `${layout}-leader`;
   BUCKETS[bucket] = { policy: 'leader', voters: 3, ...placement };

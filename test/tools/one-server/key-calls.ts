@@ -13,6 +13,8 @@ export interface KeyTarget {
   readonly kind: KeyKind;
   /** Present for a leader bucket: the leader bucket in which a transaction writes a second key. */
   readonly partnerBucket?: string | undefined;
+  /** Present for a gossip bucket that every peer holds: another one, in which a commit deletes a second key. */
+  readonly gossipPartner?: string | undefined;
 }
 
 /** A value, and the version that a read has returned with it. */
@@ -257,6 +259,81 @@ const FIRST_WRITES: Calls = {
     write({ do: 'set', value: unique, ifValue: null }, 'decided', (db) => db.set(key, unique, { bucket })),
 };
 
+interface ItemFields {
+  readonly value?: string;
+  readonly patch?: Record<string, number>;
+  readonly incr?: number;
+  readonly min?: number;
+}
+
+/** Writes the key, and deletes one in the partner bucket, in one commit. */
+function commitInGossip(
+  context: CallContext,
+  op: KeyOp,
+  group: PlannedCall['group'],
+  fields: ItemFields,
+): PlannedCall {
+  const { bucket, key, gossipPartner } = context;
+  const idempotencyKey = 'idempotencyKey' in op ? op.idempotencyKey : undefined;
+  const partnerKey = `partner-${key}`;
+  const send = (db: Store): Promise<TransactionResult> => {
+    if (db instanceof HttpDataClient) {
+      const items = [
+        { bucket, key, ...fields },
+        { bucket: gossipPartner, key: partnerKey, deleted: true },
+      ];
+      return db.send('POST', '/txn', { idempotencyKey }, items);
+    }
+    const operation = db.atomic();
+    if (fields.value !== undefined) operation.set(key, fields.value, { bucket });
+    if (fields.patch) operation.patch(key, fields.patch, { bucket });
+    if (fields.incr !== undefined) operation.incr(key, fields.incr, { bucket, min: fields.min });
+    return operation.delete(partnerKey, { bucket: gossipPartner }).commit({ idempotencyKey });
+  };
+  return {
+    op,
+    group,
+    async send(db) {
+      const result = await send(db);
+      if (op.do !== 'incr') return true;
+      return result.ok && group === 'decided' ? result.results[0]?.value : undefined;
+    },
+  };
+}
+
+const GOSSIP_COMMITS: Record<KeyKind, Calls> = {
+  value: {
+    'atomic set'(context) {
+      const value = context.unique;
+      return commitInGossip(context, { do: 'set', value }, 'plain', { value });
+    },
+  },
+  'first value': {
+    'atomic first set'(context) {
+      const value = context.unique;
+      return commitInGossip(context, { do: 'set', value, ifValue: null }, 'decided', { value });
+    },
+  },
+  object: {
+    'atomic patch'(context) {
+      const field = context.unique;
+      return commitInGossip(context, { do: 'patch', field, remove: [] }, 'decided', {
+        patch: { [field]: 1 },
+      });
+    },
+  },
+  counter: {
+    'atomic incr': (context) => commitInGossip(context, { do: 'incr', by: 1 }, 'plain', { incr: 1 }),
+    'atomic incr min': (context) =>
+      commitInGossip(context, { do: 'incr', by: -1, min: 0 }, 'decided', { incr: -1, min: 0 }),
+    'atomic incr idempotencyKey'(context) {
+      const op = { do: 'incr', by: 1000, idempotencyKey: `${context.key}3` } as const;
+      return commitInGossip(context, op, 'decided', { incr: op.by });
+    },
+  },
+  set: {},
+};
+
 const WRITES = {
   value: VALUE_WRITES,
   'first value': FIRST_WRITES,
@@ -273,7 +350,8 @@ export function listReads({ kind }: KeyTarget): Calls {
   return { ...READS, 'count of a tag': countTagged, ...entryReads };
 }
 
-export function listWrites({ kind, partnerBucket }: KeyTarget): Calls {
+export function listWrites({ kind, partnerBucket, gossipPartner }: KeyTarget): Calls {
+  if (gossipPartner !== undefined) return { ...WRITES[kind], ...GOSSIP_COMMITS[kind] };
   const hasTransactions = kind === 'value' && partnerBucket !== undefined;
   return hasTransactions ? { ...VALUE_WRITES, ...TRANSACTIONS } : WRITES[kind];
 }

@@ -14,6 +14,7 @@ import { createTakeWorkload, createVisibleWorkload } from './next-request.ts';
 import { createOneServerWorkload } from './one-server.ts';
 import { createReaderWorkloads } from './readers.ts';
 import { RemovalChecker } from './removal-checker.ts';
+import { createSalesWorkload } from './sales.ts';
 import { createSnapshotWorkload } from './snapshots.ts';
 import { createTopicWorkloads } from './topics.ts';
 import { createViewWorkload } from './views.ts';
@@ -65,6 +66,7 @@ export class TestApplication {
     planned.push(createVisibleWorkload(deployment), createTakeWorkload(deployment));
     planned.push(createSnapshotWorkload(deployment), createEmbeddedOrderWorkload(deployment));
     planned.push(createOneServerWorkload(deployment), ...createTopicWorkloads(deployment));
+    planned.push(createSalesWorkload(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }
