@@ -3,8 +3,7 @@ import { Command } from 'commander';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect } from '../../src/client/connect.ts';
 import { type Database, Peer } from '../../src/index.ts';
 import { parsePositive } from '../../test/tools/parse-positive.ts';
@@ -99,19 +98,21 @@ async function runWindow(subject: Subject, call: Call): Promise<number> {
   return (1000 * (readOwnCpuMs() - startedAt)) / calls;
 }
 
-/** Reports one long call, and the longest time for which it has kept the peer from other work. */
+/** Reports one long call, and the most CPU time that the peer has spent in one turn of the event loop. */
 async function reportLongCall(label: string, call: () => Promise<number>): Promise<void> {
-  const delay = monitorEventLoopDelay({ resolution: 1 });
-  delay.enable();
-  await sleep(2);
   const startedAt = readOwnCpuMs();
-  const count = await call();
-  const cpuMs = readOwnCpuMs() - startedAt;
-  await sleep(2);
-  delay.disable();
-  const pauseMs = formatNumber(delay.max / 1e6);
+  const counted = call();
+  let longestMs = readOwnCpuMs() - startedAt;
+  let count: number | undefined;
+  while (count === undefined) {
+    const before = process.threadCpuUsage();
+    count = await Promise.race([counted, nextTurn(undefined)]);
+    const { user, system } = process.threadCpuUsage(before);
+    longestMs = Math.max(longestMs, (user + system) / 1000);
+  }
+  const cpuMs = formatNumber(readOwnCpuMs() - startedAt);
   console.log(
-    `${label}: ${formatNumber(count)} in ${formatNumber(cpuMs)} ms of CPU, longest pause ${pauseMs} ms`,
+    `${label}: ${formatNumber(count)} in ${cpuMs} ms of CPU, longest turn ${formatNumber(longestMs)} ms`,
   );
 }
 

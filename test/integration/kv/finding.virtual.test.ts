@@ -4,6 +4,7 @@ import { connect } from '../../../src/client/connect.ts';
 import type { Bucket, CreateBucketOptions, Database, Peer } from '../../../src/index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
+import { createRandom } from '../../tools/seeds.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 import { waitForHolders } from '../../tools/wait-for-holders.ts';
 
@@ -145,6 +146,42 @@ test('the members of an expired set of a leader bucket are gone', async () => {
   await sets.set('cards', { no: 'set' });
   await expect(sets.scard('cards')).rejects.toMatchObject({ code: 'VALUE_INVALID' });
 });
+
+test.each(['lww', 'record'] as const)(
+  'the tag index of %s agrees with a scan after concurrent writes',
+  async (policy) => {
+    const name = await create({ policy });
+    const random = createRandom();
+    const tags = ['x', 'y', 'z'];
+    const buckets = [a, b].map((peer) => peer.bucket(name, { acks: 1 }));
+    const change = (bucket: Bucket, round: number): Promise<unknown> => {
+      const key = random.pick(['k1', 'k2']);
+      const tag = random.pick(tags);
+      const write = random.pick<() => Promise<unknown>>([
+        () => bucket.set(key, { round }, { tags: [tag] }),
+        () => bucket.set(key, { [tag]: round }, { tags: [tag, random.pick(tags)], ttlMs: 600_000 }),
+        () => bucket.set(key, { round }),
+        () => bucket.touch(key, { ttlMs: 900_000 }),
+        () => bucket.delete(key),
+        () => bucket.invalidate({ tag }),
+      ]);
+      return write();
+    };
+    for (let round = 0; round < 40; round++) {
+      await Promise.all(buckets.map((bucket) => change(bucket, round)));
+      for (const peer of [a, b]) {
+        const tag = random.pick(tags);
+        await peer.count({ bucket: name, tag });
+        const reads = [
+          peer.entries({ bucket: name }).toArray(),
+          peer.entries({ bucket: name, tag }).toArray(),
+        ] as const;
+        const [all, tagged] = await Promise.all(reads);
+        expect(tagged).toEqual(all.filter((entry) => entry.tags?.includes(tag)));
+      }
+    }
+  },
+);
 
 test('refuses bad input', async () => {
   const sets = client.bucket(await create({ policy: 'set' }));
