@@ -3,11 +3,13 @@ import {
   listRespondingPeers,
   isBehind,
   countMissingWrites,
+  describeSoundPeer,
   getPeerCondition,
   findPartitions,
   getNamesById,
   sortByZone,
 } from '../src/reporting/health/peer-conditions.ts';
+import { formatCompleteUpTo } from '../src/reporting/format-completeness.ts';
 import { runHealthChecks } from '../src/reporting/health/health-checks.ts';
 import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnostics.ts';
 import { LAG_THRESHOLD_MS } from '../src/contract/limits.ts';
@@ -66,7 +68,8 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     peer.name,
     ...zoneColumn(peer.zone ?? '-'),
     peer.url ?? '-',
-    peer.note ?? 'in sync',
+    peer.note ?? describeSoundPeer(clusterStatus),
+    formatCompleteUpTo(peer.completeUpTo),
     peer.status ? formatLinks(peer.status.links) : '-',
   ]);
   let report = '';
@@ -75,9 +78,12 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     report += `${label}${formatName(sentence)}\n`;
     if (hint !== undefined) report += `  ${formatName(hint)}\n`;
   }
-  const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'links'];
+  const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'complete up to', 'links'];
   const omitted = peers.length - shown.length;
-  const footer = omitted > 0 ? `and ${omitted} more, all in sync (--json lists every peer)\n` : '';
+  const footer =
+    omitted > 0
+      ? `and ${omitted} more, all ${describeSoundPeer(clusterStatus)} (--json lists every peer)\n`
+      : '';
   const reasons = shown.flatMap(({ name, status }) =>
     status?.notReady === undefined ? [] : `${formatName(`${name} is not ready: ${status.notReady}`)}\n`,
   );

@@ -31,6 +31,7 @@ export type {
   PeerInfo,
   PeerState,
   PeerSync,
+  LackingPeer,
   Status,
   SyncCheck,
 } from './contract/schemas/status.ts';

@@ -6,13 +6,14 @@ import type { Options } from '../../src/contract/shared-options.ts';
 import { isControlBucket } from '../../src/services/restore/control-state.ts';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.ts';
 import { getSignalExitCode } from '../lock/run-with-lock.ts';
-import { printDiagnostic, print, warnIfPattern } from '../output.ts';
+import { formatName, printDiagnostic, print, warnIfPattern } from '../output.ts';
 import { catchUpWithLeader } from '../import-export/catch-up-with-leader.ts';
 import {
   type BucketSummaries,
   canListAllBuckets,
   isBucketPattern,
-  listBuckets,
+  listCaughtUpBuckets,
+  listLackingPeers,
   matchBuckets,
   requireBucket,
 } from '../import-export/list-buckets.ts';
@@ -27,6 +28,8 @@ import { detectFormat, FORMATS, STDIO } from '../import-export/files.ts';
 import { getKeyField } from '../import-export/key-field.ts';
 import { createRecordFormatter } from '../import-export/plain-records.ts';
 import { TransferProgress, formatSeconds } from '../import-export/progress.ts';
+import type { LackingPeer } from '../../src/contract/schemas/status.ts';
+import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
 import { pluralize } from '../../src/reporting/format.ts';
 
 export const command: CommandModule = {
@@ -46,7 +49,8 @@ export const command: CommandModule = {
       file has only the records, as import --key reads them. With a pattern, the extra field rumeurBucket
       names the bucket of each. JSON files and files written with --key have no metadata, and the command
       warns about anything left out. An existing file is replaced only after the
-      export succeeds. The export is not a snapshot: each key has the value it had when it was read.`,
+      export succeeds. The peer first fetches the writes of the other peers, and the command names each one
+      whose recent writes the export may lack. The export is not a snapshot: each key has the value it had when it was read.`,
     examples: [
       'config1 export backup.ndjson',
       'config1 export data.json --bucket default',
@@ -70,7 +74,8 @@ export const command: CommandModule = {
       });
     }
     const client = await cliSession.connect();
-    const buckets = await selectBuckets(client, requestedBucket, hasMetadata);
+    const listed = await listCaughtUpBuckets(client, cliSession.options.timeoutMs);
+    const buckets = await selectBuckets(client, listed, requestedBucket, hasMetadata);
     if ([...buckets.values()].some(({ notReady }) => notReady)) {
       printDiagnostic(
         'warning: the peer is not ready, so the export may lack keys and buckets of its cluster',
@@ -103,8 +108,11 @@ export const command: CommandModule = {
     const exported = `${pluralize(keys, 'key')} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
     printDiagnostic(`${exported} in ${formatSeconds(progress.seconds)} from the ${source}`);
+    const mayLack = listLackingPeers(buckets);
+    mayLack.forEach(warnOfLackingPeer);
     if (cliSession.json && file !== STDIO) {
-      await print(`${JSON.stringify({ exported: keys, buckets: names })}\n`);
+      const summary = { exported: keys, buckets: names, ...(mayLack.length > 0 && { mayLack }) };
+      await print(`${JSON.stringify(summary)}\n`);
     }
     return undefined;
   },
@@ -130,16 +138,24 @@ async function prepareReads(
   return { policies, prefix, readOptions };
 }
 
+function warnOfLackingPeer({ name, completeUpTo }: LackingPeer): void {
+  const extent =
+    completeUpTo === null
+      ? `writes of ${name}`
+      : `the writes that ${name} made after ${formatCompleteUpTo(completeUpTo)}`;
+  printDiagnostic(formatName(`warning: the export may lack ${extent}`));
+}
+
 const formatLossWarning = (text: string): string =>
   `warning: ${text}; --format ndjson without --key exports everything`;
 
 /** @throws RumeurError `BUCKET_UNKNOWN`; `FORBIDDEN` if the export would silently miss buckets */
 async function selectBuckets(
   client: Connection,
+  buckets: BucketSummaries,
   requestedBucket: string | undefined,
   hasMetadata: boolean,
 ): Promise<BucketSummaries> {
-  const buckets = await listBuckets(client);
   if (requestedBucket && isBucketPattern(requestedBucket)) {
     return selectByPattern(client, buckets, requestedBucket);
   }

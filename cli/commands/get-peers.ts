@@ -1,4 +1,5 @@
 import { formatLabels } from '../../src/model/placement/selectors.ts';
+import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
 import type { CommandModule } from '../command.ts';
 import { formatName, print } from '../output.ts';
 import { formatPeerState, formatTable, type TableCell } from '../format/table.ts';
@@ -12,9 +13,10 @@ const MAX_UNCOUNTED_PEERS = 12;
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    details: `Prints each peer's address, id, name, state, round-trip time and labels. The state is
+    details: `Prints each peer's address, id, name, state, round-trip time and labels, and for a member the time up to which this
+      peer has all its writes. The state is
       connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
-      heard from it) or alive (running without a link to this peer, as behind NAT or in a partial view). In a secure cluster, the
+      heard from it) or alive (running without a link to this peer, as behind NAT or a relay, or in a partial view). In a secure cluster, the
       table also shows each member's fingerprint, or that the link is not encrypted.
       The cause and the fix of each failed link follow the table.`,
     examples: ['config1 getPeers', 'config1 members --json'],
@@ -48,6 +50,9 @@ function formatPeers(peers: readonly PeerInfo[], hasKeys: boolean): string {
     state: ({ state }) => formatPeerState(state),
     'round trip': ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`),
   };
+  if (peers.some(({ completeUpTo }) => completeUpTo !== undefined)) {
+    columns['complete up to'] = ({ completeUpTo }) => formatCompleteUpTo(completeUpTo);
+  }
   if (hasKeys) columns['fingerprint'] = formatFingerprint;
   if (peers.some(({ labels }) => labels)) {
     columns['labels'] = ({ labels }) => formatLabels(labels).join(' ') || '-';

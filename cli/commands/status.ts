@@ -18,6 +18,8 @@ import {
   formatPeersTable,
   formatSyncSummary,
   formatWriteWaitLines,
+  isOffline,
+  listUnreachableMembers,
 } from '../format/sync-status.ts';
 import { formatKeyCount, formatTable } from '../format/table.ts';
 import { formatSecurityStatus } from '../format/security.ts';
@@ -31,6 +33,8 @@ import {
 import { chooseShownUrl } from '../../src/model/base/address-checks.ts';
 import { describeAbsentPeer } from '../../src/model/base/absent-peer-hints.ts';
 
+const OFFLINE_TEXT = 'this peer works with its own copies, and exchanges the writes when a link is back';
+
 export const command: CommandModule = {
   usage: {
     arguments: [],
@@ -39,8 +43,8 @@ export const command: CommandModule = {
     ],
     details: `Shows this peer, its buckets, backups, connectors and the other peers. The report includes replication lag per peer
       and bucket, the holders for which a write waits, recent write latency and success rate, the peers that block tombstone collection, and gossip
-      statistics. For a peer that is down, it shows the last known progress. Live peers
-      without a link are only counted. Two peers with the same bucket
+      statistics. Every member is listed, with the time up to
+      which this peer has all its writes. Two peers with the same bucket
       hash hold the same values, apart from those with a TTL. --bucket limits the report to one bucket.`,
     examples: [
       'config1 status',
@@ -93,16 +97,19 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatBackup(status),
     ...formatConnectors(status),
     ...formatDns(status, now),
-    ...formatProblems(status),
-    formatSyncSummary(status),
   );
-  if (status.notReady) lines.push(colors.yellow(formatName(status.notReady.reason)));
+  const summary = [formatSyncSummary(status)];
+  if (status.notReady) summary.push(colors.yellow(formatName(status.notReady.reason)));
+  else if (isOffline(status)) summary.push(OFFLINE_TEXT);
+  // A cause comes before its symptoms.
+  if (isOffline(status)) lines.push(...summary, ...formatProblems(status));
+  else lines.push(...formatProblems(status), ...summary);
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
     info.policy,
     formatKeyCount(info),
     info.hash,
-    { styled: formatBucketState(info) },
+    { styled: formatBucketState(bucket, info, status) },
   ]);
   for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {})) {
     if (Object.hasOwn(status.buckets, bucket)) continue;
@@ -160,15 +167,23 @@ function formatProblems(status: Status): string[] {
   ];
 }
 
-function formatAbsentPeers({ peers }: Status): string[] {
-  const [first, ...others] = peers.filter(({ state }) => state === 'down');
+function formatAbsentPeers(status: Status): string[] {
+  // An offline peer cannot know which of the others are running.
+  if (isOffline(status)) return [];
+  const [first, ...others] = status.peers.filter(({ state }) => state === 'down');
   if (!first) return [];
   if (others.length > 0) return [`for each peer that is down: ${describeAbsentPeer()}`];
   return [formatName(`${first.name ?? first.id} is down: ${describeAbsentPeer(first.id)}`)];
 }
 
-function formatBucketState({ inSync }: BucketStatus): string {
-  return inSync ? colors.green('in sync') : colors.yellow('catching up');
+function formatBucketState(bucket: string, { inSync, writeError }: BucketStatus, status: Status): string {
+  if (inSync) return colors.green('in sync');
+  if (isOffline(status)) return writeError ? 'offline, read-only' : 'offline, writable';
+  const isTransferring = status.peers.some(
+    ({ state, buckets }) => state === 'connected' && Object.hasOwn(buckets, bucket),
+  );
+  const awaitsMember = !status.notReady && !isTransferring && listUnreachableMembers(status).length > 0;
+  return colors.yellow(awaitsMember ? 'may lack writes' : 'catching up');
 }
 
 /** Returns one line for each DNS entry of `peers`. */

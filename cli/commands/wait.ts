@@ -4,7 +4,9 @@ import { pollUntil } from '../../src/plumbing/async/poll-until.ts';
 import { createWaitError, explainSyncFailure } from '../../src/reporting/wait-errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import type { CommandModule } from '../command.ts';
-import { printDiagnostic, printResult } from '../output.ts';
+import { describeCompleteness } from '../../src/reporting/format-completeness.ts';
+import { listUnreachableMembers } from '../format/sync-status.ts';
+import { formatName, printDiagnostic, printResult } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
 import { retry } from '../../src/plumbing/async/retry.ts';
 import { usageError } from '../command.ts';
@@ -64,6 +66,9 @@ async function waitUntilSynced(cliSession: CliSession, client: Connection, leftM
   const disconnected = peers.filter(({ state }) => !compared.includes(state)).length;
   if (disconnected > 0) {
     printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
+  }
+  for (const { id, name, completeUpTo = null } of listUnreachableMembers(status)) {
+    printDiagnostic(formatName(describeCompleteness(name ?? id, completeUpTo, status.clock)));
   }
   await printResult(cliSession, { inSync: true }, 'in sync\n');
 }

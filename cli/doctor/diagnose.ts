@@ -4,7 +4,8 @@ import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.ts'
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.ts';
 import { runHealthCheck } from '../../src/reporting/health/health-checks.ts';
 import { listNearLimits } from '../../src/reporting/health/limit-checks.ts';
-import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.ts';
+import { describeCompleteness } from '../../src/reporting/format-completeness.ts';
+import { isOffline, listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.ts';
 import { allowsUnauthenticated, isSecure } from '../../src/config/security-mode.ts';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.ts';
 import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
@@ -259,7 +260,7 @@ function* checkLinks({ cluster, peers, status: { refusedPeers = [] } }: RunningF
     const isStillFailing = isSilent || isRefusal(failure);
     if (!isStillFailing) continue;
     reported.add(id);
-    yield reportLink(peer, failure);
+    yield addCompleteness(reportLink(peer, failure), peer, cluster);
   }
   for (const { code, reason, ...peer } of refusedPeers) {
     // This peer has dialled the address, so the loop above has reported it.
@@ -271,15 +272,24 @@ function* checkLinks({ cluster, peers, status: { refusedPeers = [] } }: RunningF
     yield reportLink(peer, { cause: code, message: reason, fix });
   }
   // No dial to these peers has failed: they are frozen, or only other peers dial them.
-  for (const { id, name, url, lastError: reason = 'no response', dialCode } of silent) {
+  for (const silentPeer of silent) {
+    const { id, url, lastError: reason = 'no response', dialCode } = silentPeer;
     if (reported.has(id)) continue;
     // A peer whose id is unknown is listed under its URL.
     const peer = id === url ? undefined : id;
-    yield reportLink(
-      { name, url },
-      explainLinkFailure({ reason, ...(dialCode && { dialCode }) }, { url, peer, ownUrl: null }),
-    );
+    const ends = { url, peer, ownUrl: null, isOffline: isOffline(cluster) };
+    const failure = explainLinkFailure({ reason, ...(dialCode && { dialCode }) }, ends);
+    yield addCompleteness(reportLink(silentPeer, failure), silentPeer, cluster);
   }
+}
+
+function addCompleteness(
+  finding: Finding,
+  { name, completeUpTo }: Pick<PeerInfo, 'name' | 'completeUpTo'>,
+  { clock }: ClusterStatus,
+): Finding {
+  if (name === null || completeUpTo === undefined) return finding;
+  return { ...finding, message: `${finding.message}; ${describeCompleteness(name, completeUpTo, clock)}` };
 }
 
 function reportLink(

@@ -1,10 +1,23 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.ts';
 import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.ts';
+import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
 import { formatWriteWaits } from '../../src/reporting/format-write-waits.ts';
 import { formatName } from '../output.ts';
 import { colors } from './colors.ts';
 import { type TableCell, formatPeerState, formatTable } from './table.ts';
 import { formatElapsed, formatNumber, pluralize } from '../../src/reporting/format.ts';
+
+/** Whether the peer knows other peers, but none of them responds. */
+export function isOffline({ peers, unreachedSeeds = [], inSync }: Status): boolean {
+  if (inSync || peers.length + unreachedSeeds.length === 0) return false;
+  return !peers.some(({ state }) => state === 'connected');
+}
+
+/** Lists the members that do not respond. */
+export const listUnreachableMembers = ({ peers }: Status): PeerSync[] =>
+  peers.filter(
+    ({ state, completeUpTo }) => completeUpTo !== undefined && (state === 'suspect' || state === 'down'),
+  );
 
 /** Formats whether the peers are in sync, and how many are connected. */
 export function formatSyncSummary(status: Status): string {
@@ -12,7 +25,8 @@ export function formatSyncSummary(status: Status): string {
   const known = peers.length + unreachedSeeds.length;
   if (known === 0) return 'alone: no other peer is known';
   const connected = peers.filter(({ state }) => state === 'connected').length;
-  const problem = notReady ? 'not ready' : 'not in sync';
+  const unsynced = isOffline(status) ? 'offline' : 'not in sync';
+  const problem = notReady ? 'not ready' : unsynced;
   const verdict = inSync ? colors.green('in sync') : colors.yellow(problem);
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
@@ -36,13 +50,9 @@ function formatLinkTarget(connected: number, wanted: Status['activeView']): stri
   return `; the target is ${target} links (gossip.activeViewSize)`;
 }
 
-/**
- * Formats a table of the other peers, and counts the live peers without a link below it. Returns an empty
- * string if no peer is known.
- */
-export function formatPeersTable({ peers: all, unreachedSeeds = [] }: Status): string {
-  if (all.length + unreachedSeeds.length === 0) return '';
-  const peers = all.filter(({ state }) => state !== 'alive');
+/** Formats a table of the other peers. Returns an empty string if no peer is known. */
+export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string {
+  if (peers.length + unreachedSeeds.length === 0) return '';
   const hasZones = peers.some(({ zone }) => zone);
   const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
   const rows: TableCell[][] = peers.map((peer) => [
@@ -52,6 +62,7 @@ export function formatPeersTable({ peers: all, unreachedSeeds = [] }: Status): s
     peer.id,
     formatPeerState(peer.state),
     ...formatLagCells(peer),
+    formatCompleteUpTo(peer.completeUpTo),
   ]);
   const seeds: TableCell[][] = unreachedSeeds.map(({ url, state }) => [
     url,
@@ -61,12 +72,19 @@ export function formatPeersTable({ peers: all, unreachedSeeds = [] }: Status): s
     formatPeerState(state),
     '',
     '',
+    '',
   ]);
-  const head = ['peer', 'name', ...zoneColumn('zone'), 'id', 'state', 'missing here', 'missing there'];
-  const table = formatTable(head, [...rows, ...seeds]).trimEnd();
-  const alive = all.length - peers.length;
-  if (alive === 0) return table;
-  return `${table}\nand ${pluralize(alive, 'live peer')} without a link (getPeers lists every peer)`;
+  const head = [
+    'peer',
+    'name',
+    ...zoneColumn('zone'),
+    'id',
+    'state',
+    'missing here',
+    'missing there',
+    'complete up to',
+  ];
+  return formatTable(head, [...rows, ...seeds]).trimEnd();
 }
 
 /** Returns whether the lag of a remote peer is known. */
@@ -74,7 +92,9 @@ const hasLagReport = ({ traffic, asOf }: PeerSync): boolean => traffic !== undef
 
 function formatLagCells(peer: PeerSync): [missingHere: string, missingThere: string] {
   if (!hasLagReport(peer)) return ['', ''];
-  return [formatWrites(peer.behind), formatMissingThere(peer)];
+  // A peer that is cut off may go on writing.
+  const isOpenEnded = peer.asOf !== undefined && peer.behind === 0;
+  return [isOpenEnded ? 'unknown' : formatWrites(peer.behind), formatMissingThere(peer)];
 }
 
 /** Unconfirmed writes may or may not have arrived, so they turn the count into a range. */

@@ -11,6 +11,8 @@ import {
 } from '../../src/model/security/grant.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import { createBucketFilter } from '../../src/contract/wildcard-pattern.ts';
+import { MAX_CATCH_UP_STEP_MS } from '../../src/contract/limits.ts';
+import type { LackingPeer } from '../../src/contract/schemas/status.ts';
 import type { BucketListing } from '../../src/contract/operations/operation-map.ts';
 
 export type BucketSummaries = ReadonlyMap<string, BucketListing>;
@@ -19,6 +21,22 @@ export type BucketSummaries = ReadonlyMap<string, BucketListing>;
 export async function listBuckets(client: Connection): Promise<BucketSummaries> {
   const { value } = await client.call('buckets', {});
   return new Map(Object.entries(value));
+}
+
+/** Like `listBuckets`, but the peer first fetches the writes of the others, and reports those that it may lack. */
+export async function listCaughtUpBuckets(client: Connection, timeoutMs: number): Promise<BucketSummaries> {
+  const withinMs = timeoutMs + 2 * MAX_CATCH_UP_STEP_MS;
+  const { value } = await client.callWithin(withinMs, 'buckets', { catchUp: true });
+  return new Map(Object.entries(value));
+}
+
+/** Lists each peer whose recent writes any of the buckets may lack. An unknown time wins. */
+export function listLackingPeers(buckets: BucketSummaries): LackingPeer[] {
+  const byId = new Map<string, LackingPeer>();
+  for (const peer of buckets.values().flatMap(({ mayLack = [] }) => mayLack)) {
+    if (!byId.has(peer.id) || peer.completeUpTo === null) byId.set(peer.id, peer);
+  }
+  return [...byId.values()];
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Fault } from '../../src/contract/demo-fault.ts';
-import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.ts';
+import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
 import { useFingerprint } from '../auth/security-status.tsx';
 import { href, type PageProps, updateQuery } from '../base/route.ts';
 import { StatusIcon } from '../base/status-icon.tsx';
@@ -11,7 +11,12 @@ import { formatLabels } from '../../src/model/placement/selectors.ts';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.tsx';
 import type { MapArrival, MapPeer } from '../visualization/types.ts';
 import { explainAbsence, describeArrival } from '../visualization/timeline.tsx';
-import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.ts';
+import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
+import {
+  describeSoundPeer,
+  listRespondingPeers,
+  getNamesById,
+} from '../../src/reporting/health/peer-conditions.ts';
 import type { NamedLink } from './links.ts';
 import { PeerActions } from './peer-actions.tsx';
 import { formatWriteId } from './use-selected-write.ts';
@@ -37,6 +42,7 @@ export function PeerList(props: Props): VNode {
   const showsAll = wantsAll || peers.length <= MAX_NAMED_PEERS;
   const isNotable = ({ id, note }: MapPeer): boolean =>
     note !== undefined || id === open || id === clusterStatus.self;
+  const sound = describeSoundPeer(clusterStatus);
   const shown = showsAll ? peers : peers.filter(isNotable);
   return (
     <section aria-label="Peers">
@@ -59,7 +65,7 @@ export function PeerList(props: Props): VNode {
                 {peer.name} {peer.zone && <small>{peer.zone} </small>}
                 {peer.id === clusterStatus.self && <small>connected</small>}
               </b>
-              <span class={peer.state === 'sync' ? 'soft' : 'warning'}>{peer.note ?? 'in sync'}</span>
+              <span class={peer.state === 'sync' ? 'soft' : 'warning'}>{peer.note ?? sound}</span>
             </button>
             {peer.id === open && <PeerDetails {...props} peer={peer} />}
           </li>
@@ -67,7 +73,9 @@ export function PeerList(props: Props): VNode {
       </ul>
       {peers.length > MAX_NAMED_PEERS && (
         <button class="row link" onClick={() => setWantsAll(!wantsAll)}>
-          {wantsAll ? 'Hide peers in sync' : `Show ${peers.length - shown.length} more, all in sync`}
+          {wantsAll
+            ? `Hide peers that are ${sound}`
+            : `Show ${peers.length - shown.length} more, all ${sound}`}
         </button>
       )}
     </section>
@@ -88,6 +96,17 @@ function describeSelectedWrite(peer: ClusterPeer, props: Props): string | undefi
   if (arrival) return describeArrival(arrival, getNamesById(clusterStatus));
   if (arrivals.length === 0 || !isExpected(peer)) return undefined;
   return explainAbsence(peer.id, peers);
+}
+
+function describeCompleteUpTo(
+  { completeUpTo }: ClusterPeer,
+  clusterStatus: ClusterStatus,
+): string | undefined {
+  if (completeUpTo === undefined) return undefined;
+  if (completeUpTo === null) return formatCompleteUpTo(completeUpTo);
+  const { self, clock = Date.now() } = clusterStatus;
+  const ownName = getNamesById(clusterStatus).get(self) ?? self;
+  return `${new Date(completeUpTo).toLocaleString()}, ${formatElapsed(clock - completeUpTo)} ago: ${ownName} has all its earlier writes`;
 }
 
 function getRemoteName({ ends, names }: NamedLink, ownId: string): string {
@@ -125,6 +144,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
     Missing: missingText,
+    'Complete up to': describeCompleteUpTo(peer, clusterStatus),
     'Writes wait for': status?.writeWaits && formatWriteWaits(status.writeWaits).join('; '),
     'This write': describeSelectedWrite(peer, props),
     'Latest writes': writes?.length ? writes : undefined,

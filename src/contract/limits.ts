@@ -49,3 +49,6 @@ export const MAX_ZONE_RTT_MS = 150;
  * under way, so all of them can join at once from behind one NAT.
  */
 export const MAX_INVITATION_USES = 100;
+
+/** With `catchUp`, `buckets` waits this long for the other peers, and as long again for their writes, in milliseconds. */
+export const MAX_CATCH_UP_STEP_MS = 3_000;

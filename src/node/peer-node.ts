@@ -389,7 +389,7 @@ export class PeerNode {
     const { temporary, peers, handoverTimeoutMs } = this.config;
     if (temporary) this.#refuseWrites();
     // No peer dials a temporary one, so without an address to dial, waiting cannot help.
-    const isAlone = peers.length === 0 && this.#engine.inspector.peers().length === 0;
+    const isAlone = peers.length === 0 && this.#engine.inspector.peers('direct').length === 0;
     const withinMs = isAlone ? 0 : handoverTimeoutMs;
     const onDisk = temporary ? ({ members: 'all', withinMs } as const) : undefined;
     try {

@@ -4,6 +4,8 @@ import type { SimPeer } from '../../simulator/sim-peer.ts';
 import { buildPeerUrl, World } from '../../simulator/world.ts';
 import { type BucketName, DEFAULT_BUCKET } from '../../src/model/base/ids.ts';
 import { Random } from '../../src/model/base/random.ts';
+import { activeLinks } from '../../src/replica/core/replica-core.ts';
+import { listPeers } from '../../src/runtime/inspection/peer-list.ts';
 import { listSeeds } from '../tools/seeds.ts';
 
 const MINUTE_MS = 60_000;
@@ -21,6 +23,11 @@ function openSites(dials: number[][], options: Partial<SimPeerOptions>[] = [], s
 }
 
 const getTime = (at: SimPeer, member: SimPeer) => at.replica.getCompleteUpTo(member.replica.peerId);
+
+const listStates = ({ replica }: SimPeer) =>
+  listPeers(replica.core, activeLinks(replica.core), replica)
+    .toSorted((a, b) => String(a.name).localeCompare(String(b.name), 'en', { numeric: true }))
+    .map(({ state }) => state);
 
 test('the time advances for idle members, also behind a relay and with a wrong clock', () => {
   const { world, run, peers } = openSites([[], [0], [1]], [{}, { skewMs: 40_000 }, { skewMs: -40_000 }]);
@@ -123,3 +130,58 @@ function restart(peer: SimPeer, kept: number): void {
   peer.crash({ kept });
   peer.start();
 }
+
+test('an idle shop sends and stores no more in a large star than in a small one', () => {
+  const measure = (shops: number) => {
+    const { world, run, peers } = openSites([[], ...Array.from({ length: shops }, () => [0])]);
+    const [office, shop] = peers;
+    run(4 * MINUTE_MS);
+    let commits = 0;
+    world.observer.handled = (_peer, _input, { persist }) => {
+      if (persist) commits++;
+    };
+    const countBytes = () => shop.bytesSent + shop.replica.core.counters.bytesReceived;
+    const before = countBytes();
+    run(5 * MINUTE_MS);
+    expect(commits).toBe(0);
+    expect(new Set(listStates(office))).toEqual(new Set(['connected']));
+    expect(listStates(shop)).toEqual(['connected', ...Array.from({ length: shops - 1 }, () => 'alive')]);
+    return countBytes() - before;
+  };
+  expect(measure(24)).toBeLessThan(1.3 * measure(6));
+});
+
+test('the sites behind a lost relay are down, and stay so after a restart', () => {
+  const { run, peers } = openSites([[], [0], [1], [0]]);
+  const [office, region] = peers;
+  const otherShop = peers[3] as SimPeer;
+  expect(listStates(otherShop)).toEqual(['connected', 'alive', 'alive']);
+  region.crash();
+  run(5 * MINUTE_MS);
+  expect(listStates(otherShop)).toEqual(['connected', 'down', 'down']);
+  restart(office, 1);
+  run(MINUTE_MS);
+  expect(listStates(office)).toEqual(['down', 'down', 'connected']);
+  region.start();
+  run(MINUTE_MS);
+  expect(listStates(otherShop)).toEqual(['connected', 'alive', 'alive']);
+});
+
+test('a cycle of links does not keep a lost site alive', () => {
+  const { run, peers } = openSites([[], [0], [0, 1], [0]]);
+  const [, first, second] = peers;
+  (peers[3] as SimPeer).crash();
+  run(10_000);
+  expect(listStates(first).at(-1)).toBe('down');
+  expect(listStates(second).at(-1)).toBe('down');
+});
+
+test('a site that was evicted for its silence stays listed', () => {
+  const settings = { evictAfterMs: 4 * MINUTE_MS };
+  const { run, peers } = openSites([[], [0], [0]], [{ settings }, { settings }, { settings }]);
+  const [office, shop] = peers;
+  shop.crash();
+  run(6 * MINUTE_MS);
+  expect(office.replica.members.listActive()).toHaveLength(2);
+  expect(listStates(office)).toEqual(['down', 'connected']);
+});

@@ -186,7 +186,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   recoverQuorum: Call<[], Shared<'bucket' | 'dryRun'> & { acceptDataLoss?: boolean }, QuorumRecoveryResult>;
 
   // Buckets
-  buckets: Call<[], NoOptions, Record<string, BucketListing>>;
+  buckets: Call<[], { catchUp?: boolean }, Record<string, BucketListing>>;
   createBucket: Call<[name: string], CreateBucketOptions, Schemas.BucketDetails>;
   showBucket: Call<[name: string], NoOptions, Schemas.BucketDetails>;
   updateBucket: Call<

@@ -272,6 +272,8 @@ const clusterPeer = z.object({
   dialCode: z.enum(DIAL_CODES).exactOptional(),
   /** The time since any responding peer last heard from this peer; 0 if it responds, or if none of them knows. */
   unresponsiveMs: count,
+  /** As in `PeerInfo`: the querying peer has all writes that this member made up to this time. */
+  completeUpTo: number.nullable().exactOptional(),
   /**
    * For each bucket, the number of writes that this peer lacks although at least one other peer has them. If
    * this peer did not respond to the query, the number is computed from its last response.

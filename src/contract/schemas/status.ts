@@ -28,7 +28,7 @@ const peerState = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']
  * - `suspect`: the remote peer does not respond, or its link has closed.
  * - `down`: the local peer and its neighbours have suspected the remote peer for a long time. A peer that has
  *   never been connected is marked down after three failed connection attempts, unless it is `alive`.
- * - `alive`: the remote peer is not directly connected, but a neighbour hears from it. In a cluster that is
+ * - `alive`: the remote peer is not directly connected, but a neighbour reaches it. In a cluster that is
  *   too large for a full mesh, it is enough that no peer reports it as down.
  */
 export type PeerState = Infer<typeof peerState>;
@@ -48,6 +48,12 @@ export const linkOutcome = z.strictObject({
 });
 /** The result of `addPeer` with the option `wait`. @interface */
 export type LinkOutcome = Infer<typeof linkOutcome>;
+
+const completeUpTo = number
+  .nullable()
+  .describe(
+    'this peer has all writes that the member made up to this time, in the buckets that it holds; null if unknown',
+  );
 
 export const peerInfo = z.strictObject({
   /**
@@ -76,6 +82,11 @@ export const peerInfo = z.strictObject({
   fingerprint: text.exactOptional(),
   /** The labels that count for placement. Absent if the remote peer has none, or is not a member. */
   labels: z.record(text, text).exactOptional(),
+  /**
+   * This peer has all writes that the member made up to this time, in the buckets that this peer holds. It is in
+   * milliseconds since 1970, on this peer's clock. `null` if it is unknown, and absent for a peer that is not a member.
+   */
+  completeUpTo: completeUpTo.exactOptional(),
 });
 /** One row of `getPeers`. @interface */
 export type PeerInfo = Infer<typeof peerInfo>;
@@ -87,10 +98,16 @@ const bucketCounts = z.strictObject({
   /** The number of keys that have several concurrent values; absent if there are none. */
   conflicts: count.exactOptional().describe('the number of keys that have several concurrent values'),
 });
+const lackingPeer = z.strictObject({ id: peerId, name: text, completeUpTo });
+/** A peer whose recent writes may be missing from a bucket. @interface */
+export type LackingPeer = Infer<typeof lackingPeer>;
+
 export const bucketInfo = z.strictObject({
   ...bucketCounts.shape,
   /** Present while the peer fails the `sync` check of `/readyz`, for example during its first sync. */
   notReady: z.literal(true).exactOptional(),
+  /** With the option `catchUp`: the peers whose recent writes the bucket may lack. Absent if there are none. */
+  mayLack: z.array(lackingPeer).exactOptional(),
 });
 /** A bucket of this peer. @interface */
 export type BucketInfo = Infer<typeof bucketInfo>;
@@ -167,6 +184,8 @@ export const peerSync = z.strictObject({
   /** The other peer's `zone` label; absent if it has none. */
   zone: text.exactOptional(),
   state: peerState,
+  /** As in `PeerInfo`: this peer has all writes that the member made up to this time. */
+  completeUpTo: completeUpTo.exactOptional(),
   /**
    * The number of writes that the other peer has and this peer lacks. While the other peer is disconnected,
    * this is the number measured at `asOf`.
@@ -392,6 +411,7 @@ export const status = z.strictObject({
   activeView: z.strictObject({ min: count, max: count }).exactOptional(),
   /** Present while `/readyz` fails. `inSync` is then false, also for each bucket. */
   notReady: notReady.exactOptional(),
+  /** Whether this peer reaches every member, and has the same writes as its neighbours. */
   inSync: z.boolean(),
   /**
    * The buckets that are deferring writes because the timestamps of those writes are too far in the future.

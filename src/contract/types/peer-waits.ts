@@ -13,8 +13,8 @@ export interface PeerWaits {
    * during a long transfer. Reads wait for the catch-up without it.
    *
    * The peer is ready once it has fetched the writes of the peers that it can reach, and has caught up as a
-   * voter. Unreachable peers and a missing leader delay that by 10 seconds. A new peer waits without a limit for
-   * a peer that is not new or, in a new cluster, for all its `peers`.
+   * voter. Unreachable peers and a missing leader delay that by 10 seconds, or by 2 if no peer responds. A new peer
+   * waits without a limit for a peer that is not new or, in a new cluster, for all its `peers`.
    * @throws `TIMEOUT`, with the awaited peers in `details.waitingFor`; `CLOSED`
    */
   whenReady(options?: WaitOptions): Promise<void>;

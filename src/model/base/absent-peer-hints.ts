@@ -7,6 +7,10 @@ const RESTART_HINT =
 const describeRemoval = (command: string, condition = ''): string =>
   `${RESTART_HINT}. If it is gone for good${condition}, run \`rumeur <config> ${command}\`: it cannot return with its data`;
 
+/** For a peer that reaches no other peer. It cannot know whether the others are gone, so it offers no removal. */
+export const OFFLINE_HINT =
+  'check the network, and that the other peers are running. This peer reconnects by itself. docs/guides/troubleshooting.md#a-peer-is-offline has further steps';
+
 export const describeAbsentPeer = (id = '<id>'): string =>
   describeRemoval(`decommission -- ${id}`, ' and most other peers are up');
 

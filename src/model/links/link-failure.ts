@@ -5,7 +5,12 @@
  * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type. A fix lists
  * every step up to a working link, separated by semicolons. The CLI prints each on a line of its own.
  */
-import { describeAbsentPeer, OTHER_START_OVER_HINT, START_OVER_HINT } from '../base/absent-peer-hints.ts';
+import {
+  describeAbsentPeer,
+  OFFLINE_HINT,
+  OTHER_START_OVER_HINT,
+  START_OVER_HINT,
+} from '../base/absent-peer-hints.ts';
 import { isLoopbackUrl } from '../base/address-checks.ts';
 import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.ts';
 import { DIAL_FAILURES, type DialFailure } from './dial-failures.ts';
@@ -35,6 +40,8 @@ export interface FailedLink extends DialFailure {
 }
 
 interface LinkEnds {
+  /** Whether the dialling peer reaches no other peer. */
+  readonly isOffline?: boolean;
   /** The address of that peer, if it has one. */
   readonly url: string | null;
   /** The id of that peer, unless it was never seen. */
@@ -199,7 +206,8 @@ const explainRefusal = (message: string): LinkFailure => ({
   fix: 'remove that cause, then check the link with `rumeur <config> getPeers`',
 });
 
-function explainUnreachable(message: string, { url, peer }: LinkEnds): LinkFailure {
+function explainUnreachable(message: string, { url, peer, isOffline }: LinkEnds): LinkFailure {
+  if (peer !== undefined && isOffline) return { cause: 'PEER_UNREACHABLE', message, fix: OFFLINE_HINT };
   const addressFix = `check the address, start that peer and open its port. To forget the address, run \`rumeur <config> removePeer ${url}\``;
   const fix = peer === undefined ? addressFix : describeAbsentPeer(peer);
   return { cause: 'PEER_UNREACHABLE', message, fix };

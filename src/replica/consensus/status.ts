@@ -10,7 +10,12 @@ import { hasYielded } from '../../model/consensus/voter-ids.ts';
 import { findVoterOrCopy } from './copied-voters.ts';
 import { canElect, type GroupContext } from './group-context.ts';
 import type { LeaderRecord } from './system-keys.ts';
-import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.ts';
+import {
+  countFailureTolerance,
+  describeMissingVoters,
+  describeOffline,
+  getVoterState,
+} from './voter-health.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import { findPeerUrl } from '../core/peer-addresses.ts';
 
@@ -61,7 +66,10 @@ function findWarning(context: GroupContext, voters: readonly VoterInfo[]): strin
   const { core, log, peers } = context;
   const bucket = toUserName(log.bucket.name);
   const missing =
-    describeYielded(context) ?? describeCopies(context) ?? describeMissingVoters(bucket, voters);
+    describeYielded(context) ??
+    describeCopies(context) ??
+    describeOffline(context, voters) ??
+    describeMissingVoters(bucket, voters);
   if (missing !== undefined) return missing;
   const sizeWarning = describeVacancies(context) ?? describeEvenVoters(voters.length);
   if (sizeWarning !== undefined) return sizeWarning;

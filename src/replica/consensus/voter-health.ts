@@ -2,6 +2,7 @@
  * Works out the health of a bucket's voters from what this peer observes, and gives advice to the operator.
  * The results appear in the status, probes, metrics and error hints. They never affect elections or commits.
  */
+import { OFFLINE_HINT } from '../../model/base/absent-peer-hints.ts';
 import type { PeerId } from '../../model/base/ids.ts';
 import type { VoterInfo, VoterState } from '../../model/consensus/leadership.ts';
 import type { Voter } from '../../protocol/bootstrap-config.ts';
@@ -75,6 +76,17 @@ export const countFailureTolerance = (voterSets: readonly (readonly VoterInfo[])
 function countSpareVoters(voters: readonly VoterInfo[]): number {
   const up = voters.filter(({ state }) => state === 'up');
   return up.length - countQuorum(voters);
+}
+
+/** Describes a missing quorum at a peer that no neighbour answers, which cannot know whether voters are lost. */
+export function describeOffline(context: GroupContext, voters: readonly VoterInfo[]): string | undefined {
+  const hasNeighbour = activeLinks(context.core).some(({ hello }) => hello && !context.isSuspect(hello.peer));
+  if (hasNeighbour || countSpareVoters(voters) >= 0) return undefined;
+  // This peer has taken the place of a voter, so that one will not return.
+  if (voters.some(({ state }) => state === 'replaced')) return undefined;
+  const names = voters.filter(({ state }) => state === 'down').map(({ name }) => name);
+  const need = `a leader needs ${countQuorum(voters)} of the ${voters.length} voters`;
+  return `${need}, and this peer cannot reach ${names.join(' or ')}: ${OFFLINE_HINT}`;
 }
 
 /** Describes the missing voters and suggests a fix. Returns `undefined` if all voters are up. */

@@ -32,7 +32,7 @@ const MIN_ABANDONED_MS = 3_600_000;
 
 /** Explains why the last attempt to link to an address failed, if it did. */
 export function explainLastFailure(
-  { options }: ReplicaCore,
+  { options, links }: ReplicaCore,
   { record, claimedBy, lastFailure }: KnownAddress,
 ): LinkFailure | undefined {
   if (!lastFailure) return undefined;
@@ -42,6 +42,7 @@ export function explainLastFailure(
     peer: record.id ?? claimedBy?.peer,
     ownUrl: options.temporary ? null : options.url,
     hasMembers: admittedKeys > 0,
+    isOffline: !links.values().some(({ hello }) => hello !== undefined),
     // A temporary peer has no address, and cannot invite.
     isSecure: options.temporary ? undefined : options.trustStore !== undefined,
   });

@@ -1,6 +1,7 @@
 import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../contract/types/health.ts';
 import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.ts';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.ts';
+import { describeCompleteness } from '../format-completeness.ts';
 import { describeProgress } from '../describe-placement.ts';
 import { getSeverity, type HealthFinding, type Remedy } from './health-finding.ts';
 import { buildHealthyFinding } from './healthy-finding.ts';
@@ -16,6 +17,7 @@ import {
   hasWrongClock,
   isBehind,
   isDown,
+  isOffline,
   isStarting,
   findDivergedBucket,
   countMissingWrites,
@@ -25,7 +27,7 @@ import {
   getDemoState,
 } from './peer-conditions.ts';
 import { listSpeedProblems, type SpeedProblem } from './speed-checks.ts';
-import { describeAbsentPeer } from '../../model/base/absent-peer-hints.ts';
+import { describeAbsentPeer, OFFLINE_HINT } from '../../model/base/absent-peer-hints.ts';
 
 interface CheckInput {
   readonly clusterStatus: ClusterStatus;
@@ -39,6 +41,18 @@ type Check = (cluster: CheckInput) => HealthFinding | undefined;
 const suggestInspecting = ({ name }: ClusterPeer): Remedy => ({ do: 'inspect', peer: name });
 const pickForm = (subjects: readonly unknown[], one: string, several: string): string =>
   subjects.length === 1 ? one : several;
+
+/** A finding states the times of at most this many members. */
+const MAX_DATED_MEMBERS = 3;
+
+/** Says up to when the querying peer has the writes of the members beyond a partition. */
+function describeFarSide({ self, clock }: ClusterStatus, groups: CheckInput['groups']): string {
+  const farSide = groups.filter((group) => !group.some(({ id }) => id === self)).flat();
+  const phrases = farSide.flatMap(({ name, completeUpTo }) =>
+    completeUpTo === undefined ? [] : describeCompleteness(name, completeUpTo, clock),
+  );
+  return phrases.length === 0 ? '' : ` At this peer, ${phrases.slice(0, MAX_DATED_MEMBERS).join('; ')}.`;
+}
 
 const checkPartitions: Check = ({ clusterStatus, groups }) => {
   const [main = [], second = []] = groups;
@@ -54,7 +68,7 @@ const checkPartitions: Check = ({ clusterStatus, groups }) => {
     sentence: isAlone
       ? `${isolated.name} is cut off from the others`
       : `The network is partitioned into groups of ${sizes} peers`,
-    detail: 'Each side keeps serving reads and writes, and catches up when the partition heals.',
+    detail: `Each side keeps serving reads and writes, and catches up when the partition heals.${describeFarSide(clusterStatus, groups)}`,
     remedy: clusterStatus.demo?.links.some((link) => link.cut) ? { do: 'heal' } : suggestInspecting(isolated),
   };
 };
@@ -121,6 +135,7 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
   const lost = zones.filter((zone) => !respondingZones.has(zone));
   const zoneNote =
     lost.length > 0 ? `No peer responds in ${pickForm(lost, 'zone', 'zones')} ${formatList(lost)}. ` : '';
+  const advice = isOffline(clusterStatus) ? OFFLINE_HINT : describeAbsentPeer(first.id);
   return {
     state: 'down',
     severity: areStarting ? undefined : 'error',
@@ -133,7 +148,7 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
       ? zoneNote + recoveryNote
       : `${zoneNote}The cause may be a stopped machine, a hung process or a network partition. ${recoveryNote}`,
     // The demo has a button for this. A peer whose id is unknown is listed under its URL, and is no member.
-    hint: clusterStatus.demo || first.id === first.url ? undefined : describeAbsentPeer(first.id),
+    hint: clusterStatus.demo || first.id === first.url ? undefined : advice,
     remedy: stoppedPeer ? { do: 'start', peer: stoppedPeer.name } : suggestInspecting(first),
   };
 };

@@ -43,6 +43,14 @@ export const isBehind = (peer: ClusterPeer): boolean =>
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= MAX_CLOCK_OFFSET_MS;
 
+/** Whether the querying peer has no link on which another peer responds. */
+export const isOffline = ({ peers, self }: ClusterStatus): boolean =>
+  peers.find(({ id }) => id === self)?.status?.links.length === 0;
+
+/** Returns the note of a peer without a problem. It may lack the writes of a peer that does not respond. */
+export const describeSoundPeer = ({ peers }: ClusterStatus): string =>
+  peers.every(({ status }) => status) ? 'in sync' : 'up';
+
 export function formatClockOffset({ clockAheadMs }: ClusterPeer): string {
   const seconds = Math.round(Math.abs(clockAheadMs) / 1_000);
   const direction = clockAheadMs > 0 ? 'ahead' : 'behind';

@@ -38,7 +38,7 @@ export const GAUGES: readonly MetricDefinition[] = [
   },
   {
     name: 'in_sync',
-    help: '1 if all linked peers have the same writes. 0 if the peer is unready or cut off.',
+    help: '1 if the peer is ready, reaches every member, and has the same writes as its neighbours.',
     read: ({ inSync }) => single(inSync),
   },
   {
@@ -186,6 +186,13 @@ export const GAUGES: readonly MetricDefinition[] = [
     help: 'Writes that this peer has yet to receive from another peer (in), or has yet to deliver to it (out).',
     labelNames: ['peer', 'direction'],
     read: ({ peers }) => peers.flatMap((peer) => sampleLag(peer, peers)),
+  },
+  {
+    name: 'member_complete_timestamp_seconds',
+    help: 'The time up to which this peer has all writes of another member. Absent while it is unknown.',
+    labelNames: ['peer'],
+    read: ({ peers }) =>
+      peers.flatMap((peer) => sampleDuration(peer.completeUpTo ?? null, toPeerLabel(peer, peers))),
   },
   {
     name: 'disk_file_bytes',

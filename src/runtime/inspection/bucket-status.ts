@@ -7,6 +7,8 @@ import type { ReplicaCore } from '../../replica/core/replica-core.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { MemberTable } from '../../replica/membership/member-table.ts';
 import type { StoreView } from '../../replica/state/store-interface.ts';
+import type { MemberRecord } from '../../protocol/member-records.ts';
+import { mayHold } from './member-reach.ts';
 import { isInSync } from './replication-lag.ts';
 import { MAX_GC_BLOCKERS } from '../../contract/limits.ts';
 import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.ts';
@@ -20,16 +22,23 @@ const MAX_SHOWN_WRITERS = 10;
 const MAX_SHOWN_INTERVALS = 4096;
 
 export interface ReplicationOptions {
-  /** If set, `inSync` does not require equal version vectors. */
+  /** If set, `inSync` requires neither equal version vectors, nor that every member is reachable. */
   readonly ignoresLag?: boolean;
   /** Counts the values with a TTL that readers can still see. A caller that shows `keys` must pass it. */
   readonly countExpiring?: (bucket: BucketName) => number;
+}
+
+interface Connectivity {
+  readonly links: readonly Link[];
+  readonly hasStopped: boolean;
+  readonly unreachable: readonly MemberRecord[];
 }
 
 /**
  * Builds the status of each user bucket. A bucket is in sync if this peer and all its neighbours have seen
  * the same writes. A bucket is never in sync in these cases:
  * - This peer has stopped, or it knows of other peers but is connected to none of them.
+ * - A member that may hold the bucket is unreachable.
  * - A neighbour is unresponsive and has not confirmed some of the writes sent to it.
  * - A neighbour has configured the bucket with a different policy.
  * - Other members hold the bucket, but no neighbour does.
@@ -38,8 +47,7 @@ export interface ReplicationOptions {
  */
 export function buildBucketStatuses(
   replica: Replica,
-  links: readonly Link[],
-  hasStopped: boolean,
+  { links, hasStopped, unreachable }: Connectivity,
   view: StoreView | undefined,
   { ignoresLag = false, countExpiring = () => 0 }: ReplicationOptions = {},
 ): Record<string, BucketStatus> {
@@ -48,6 +56,7 @@ export function buildBucketStatuses(
   const isBucketInSync = (bucket: BucketState): boolean => {
     if (isDisconnected || bucket.copy === 'joining') return false;
     if (isCopyIsolated(core, links, bucket.name)) return false;
+    if (unreachable.some((member) => mayHold(core, member, bucket.name))) return false;
     return links.every((link) => isInSync(replica, bucket, link, ignoresLag));
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;

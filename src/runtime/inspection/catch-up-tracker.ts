@@ -63,7 +63,7 @@ export class CatchUpTracker {
   measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
     const { core, liveness } = replica;
     const { firstStart } = replica.overlay;
-    const known = listPeers(core, allLinks, replica);
+    const known = listPeers(core, allLinks, replica, 'direct');
     const isNewNeighbour = (id: string | null): boolean =>
       allLinks.some(({ hello, newHops }) => hello?.peer === id && newHops !== undefined);
     const areAllPermanentPeersNew =

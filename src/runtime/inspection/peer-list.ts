@@ -15,6 +15,7 @@ import type { MemberTable } from '../../replica/membership/member-table.ts';
 import type { MemberRecord } from '../../protocol/member-records.ts';
 import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.ts';
 import { findLinkUrl, findPeerUrl, seemsReplaced } from '../../replica/core/peer-addresses.ts';
+import { listOtherMembers } from './member-reach.ts';
 import { isReachableFrom } from '../../replica/core/remote-host.ts';
 
 /** A peer is reported as down after this many failed connection attempts. */
@@ -32,8 +33,16 @@ export interface MembershipView {
   readonly members: MemberTable;
 }
 
+/** `direct` omits the members of a small cluster to which this peer is not meant to link, because discovery is off. */
+export type PeerScope = 'all' | 'direct';
+
 /** Returns one row for each peer that is currently connected, or is disconnected but still known, in any order. */
-export function listPeers(core: ReplicaCore, links: readonly Link[], membership: MembershipView): PeerInfo[] {
+export function listPeers(
+  core: ReplicaCore,
+  links: readonly Link[],
+  membership: MembershipView,
+  scope: PeerScope = 'all',
+): PeerInfo[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
   const rows: PeerInfo[] = [];
   const listed = new Set<PeerId>();
@@ -63,6 +72,7 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     }
     const link = id === undefined ? undefined : byId.get(id);
     const row = describeAddress(core, address, link, membership);
+    if (row.state === 'down' && isHearsay(address, membership.members)) continue;
     const failure = link ? undefined : findCurrentFailure(core, address, row);
     rows.push(failure ? { ...row, failure } : row);
   }
@@ -71,7 +81,13 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     listed.add(link.hello.peer);
     rows.push(describeInboundLink(core, link, membership));
   }
-  return [...rows, ...listUnaddressedMembers(core, links, listed, membership)];
+  return [...rows, ...listUnaddressedMembers(core, links, listed, membership, scope)];
+}
+
+/** Whether only gossip names a peer that is not a member. It may have said goodbye before this peer could link. */
+function isHearsay({ record, isVerified, claimedBy }: KnownAddress, members: MemberTable): boolean {
+  if (record.source !== 'gossip' || isVerified || claimedBy) return false;
+  return record.id !== undefined && members.get(record.id) === undefined;
 }
 
 function listLinkUrls(link: Link): (string | undefined)[] {
@@ -184,9 +200,10 @@ function describeAddress(
  */
 function getUnlinkedState(
   core: ReplicaCore,
-  { record: { id }, failures }: KnownAddress,
+  { record: { id }, failures, isVacant }: KnownAddress,
   { liveness, isPartialView, members }: MembershipView,
 ): PeerState {
+  if (isVacant) return 'connecting';
   const suspicion = id === undefined ? undefined : getSuspicion(id, liveness);
   if (suspicion) return suspicion;
   if (id !== undefined && isHeardByNeighbour(core, id)) return 'alive';
@@ -223,22 +240,22 @@ function listUnaddressedMembers(
   links: readonly Link[],
   listed: ReadonlySet<PeerId>,
   { members, liveness, isPartialView }: MembershipView,
+  scope: PeerScope,
 ): PeerInfo[] {
   const { discovery, fullMeshMaxPeers, usesDns } = core.options;
-  const active = members.listActive();
   // The small side of a partition may have returned to a full mesh.
-  const listsAll = isPartialView || active.length > fullMeshMaxPeers || usesDns;
+  const listsAll = isPartialView || members.listActive().length > fullMeshMaxPeers || usesDns;
   // Without discovery, this peer is not meant to link to every member.
-  if (!listsAll && !discovery) return [];
+  if (scope === 'direct' && !listsAll && !discovery) return [];
   const presumeState = (peer: PeerId): PeerState => {
     if (isPartialView || isHeardByNeighbour(core, peer)) return 'alive';
-    return links.every(({ hears }) => hears.has(peer)) ? 'down' : 'suspect';
+    return links.every(({ hears, routes }) => routes !== undefined || hears.has(peer)) ? 'down' : 'suspect';
   };
-  return active.flatMap((member): PeerInfo[] => {
+  return listOtherMembers(core).flatMap((member): PeerInfo[] => {
     const { peer, name } = member;
-    if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
+    if (listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
     // `listReplacedMembers` reports it.
-    if (!listsAll && seemsReplaced(core, member)) return [];
+    if (discovery && !listsAll && seemsReplaced(core, member)) return [];
     const state = getSuspicion(peer, liveness) ?? presumeState(peer);
     const url = findPeerUrl(core, peer);
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];

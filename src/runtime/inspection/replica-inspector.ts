@@ -8,14 +8,7 @@ import type {
   Status,
 } from '../../contract/schemas/status.ts';
 import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
-import {
-  type BucketName,
-  CATALOG_BUCKET,
-  type WriterId,
-  type PeerId,
-  TRUST_BUCKET,
-  isSystemBucket,
-} from '../../model/base/ids.ts';
+import { type BucketName, type WriterId, type PeerId, isSystemBucket } from '../../model/base/ids.ts';
 import type { TableKind } from '../../model/base/table-definitions.ts';
 import type { TableUsage } from '../../model/base/table-registry.ts';
 import type { Leadership } from '../../model/consensus/leadership.ts';
@@ -42,18 +35,10 @@ import { RelayLinks } from './relay-links.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { findMissingDots, remoteHas } from '../../replica/sync/remote-vectors.ts';
 import type { ReplicaSupervisor } from '../replica-supervisor.ts';
-import {
-  countAhead,
-  countBehind,
-  describeRefusedBuckets,
-  isInSync,
-  listPeerLags,
-} from './replication-lag.ts';
+import { countAhead, countBehind, describeRefusedBuckets } from './replication-lag.ts';
 import {
   buildBucketInfo,
-  buildBucketStatuses,
   type ReplicationOptions,
-  findDeferredUntil,
   isCopyIsolated,
   isCutOff,
   listUserBuckets,
@@ -61,15 +46,17 @@ import {
 import { type CatchUpProgress, CatchUpTracker } from './catch-up-tracker.ts';
 import {
   addRefusedPeers,
-  describeGeneration,
   describeLabels,
   findLinkOutcome,
   listReplacedMembers,
   listPeers,
-  describeOverlay,
+  type PeerScope,
   sortByUrl,
 } from './peer-list.ts';
 import { describeCluster } from './describe-cluster.ts';
+import { describeCompleteness, hasNoResponsiveLink, listOtherMembers, mayHold } from './member-reach.ts';
+import { buildReplicationStatus } from './replication-status.ts';
+import type { NamedPeer } from '../../protocol/messages.ts';
 import { buildDiskStatus } from './disk-status.ts';
 import { describeWriteWaits } from './write-waits.ts';
 import { findWriteError } from './find-write-error.ts';
@@ -343,10 +330,27 @@ export class ReplicaInspector {
   }
 
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
-  peers(): PeerInfo[] {
+  peers(scope: PeerScope = 'all'): PeerInfo[] {
     const { core } = this.#replica;
-    const rows = addRefusedPeers(this.#replica, sortByUrl(listPeers(core, this.#links, this.#replica)));
-    return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
+    const rows = addRefusedPeers(
+      this.#replica,
+      sortByUrl(listPeers(core, this.#links, this.#replica, scope)),
+    );
+    return rows.map((row) => ({
+      ...row,
+      ...describeLabels(core, row.id),
+      ...this.describeCompleteness(row.id),
+    }));
+  }
+
+  describeCompleteness(id: PeerId | null): Pick<PeerInfo, 'completeUpTo'> {
+    return describeCompleteness(this.#replica, id);
+  }
+
+  /** Lists the other members that may write to any of these stored buckets. */
+  listPossibleHolders(storedNames: readonly BucketName[]): NamedPeer[] {
+    const { core } = this.#replica;
+    return listOtherMembers(core).filter((member) => storedNames.some((name) => mayHold(core, member, name)));
   }
 
   /**
@@ -499,6 +503,11 @@ export class ReplicaInspector {
     return isCutOff(this.#replica.core, this.#links);
   }
 
+  /** Whether no neighbour responds. This peer then cannot know which other peers are running. */
+  get isOffline(): boolean {
+    return hasNoResponsiveLink(this.#replica, this.#links);
+  }
+
   measureCatchUp(): CatchUpProgress {
     return this.#catchUp.measure(this.#replica, this.#links);
   }
@@ -544,35 +553,6 @@ export class ReplicaInspector {
    * `leadership` or `writeError` field.
    */
   replication(options: ReplicationOptions = {}): ReplicationStatus {
-    const { replica, failure, handle } = this.#supervisor.incarnation;
-    const { core } = replica;
-    const links = this.#links;
-    // Unresponsive links stay open until the ping timeout. If all links are unresponsive, treat this peer as
-    // isolated, because it cannot determine whether it is in sync.
-    const isIsolated =
-      links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
-    const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
-    const view = handle.closeReason ? undefined : core.view;
-    const buckets = buildBucketStatuses(replica, links, hasStopped, view, options);
-    const isLinkInSync = (link: Link): boolean => {
-      if (describeRefusedBuckets(link).refused) return false;
-      return [TRUST_BUCKET, CATALOG_BUCKET].every((name) => {
-        const bucket = core.buckets.get(name);
-        return !bucket || isInSync(replica, bucket, link, options.ignoresLag ?? false);
-      });
-    };
-    // A peer that holds no replicated bucket still replicates the catalog.
-    const isReplicating = !hasStopped && !isCutOff(core, links);
-    const deferredUntil = findDeferredUntil(core);
-    return {
-      buckets,
-      peers: listPeerLags(core, links, replica),
-      inSync:
-        isReplicating && Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
-      ...listReplacedMembers(core),
-      ...describeOverlay(core, links, replica),
-      ...describeGeneration(replica),
-      ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
-    };
+    return buildReplicationStatus(this.#supervisor.incarnation, this.#links, options);
   }
 }

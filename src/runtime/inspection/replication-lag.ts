@@ -9,6 +9,7 @@ import type { VersionVector } from '../../model/vector/version-vector.ts';
 import { isEvicted, isOmitted } from '../../protocol/member-records.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.ts';
+import { describeCompleteness } from './member-reach.ts';
 import { listPeers, sortByUrl } from './peer-list.ts';
 
 /** Counts the writes that a neighbour is known to have and this peer lacks. */
@@ -93,6 +94,7 @@ export function listPeerLags(core: ReplicaCore, links: readonly Link[], membersh
         url,
         name,
         state,
+        ...describeCompleteness(membership, id),
         behind,
         ahead,
         buckets,

@@ -230,7 +230,8 @@ export class ClusterQuery {
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     const silent = findMissing(responses, expected);
     for (const [index, builder] of builders.entries()) builder.update(responses, index, silent);
-    const peers = this.#lagTable.update(responses, expected, startedAt);
+    const rows = this.#lagTable.update(responses, expected, startedAt);
+    const peers = rows.map((row) => ({ ...row, ...engine.inspector.describeCompleteness(row.id as PeerId) }));
     const convergenceTimes = this.#sampler.update(responses, snapshot.clock);
     recorder.addClusterStatus(peers, convergenceTimes);
     const status = {

@@ -22,7 +22,7 @@ import {
   pickOptions,
   VISIBILITY_OPTIONS,
 } from '../../contract/shared-options.ts';
-import type { Argument } from '../../contract/parameter-builders.ts';
+import { type Argument, flagOption } from '../../contract/parameter-builders.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import { listVisibleBuckets } from '../auth/allow-all.ts';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.ts';
@@ -32,6 +32,7 @@ import type { Page, Row, WriteResult } from '../../contract/types/rows.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import { createLeaseError, type PutOp, toTextPut, type WriteOp } from '../../model/write-op.ts';
 import type { StoredValue } from '../../model/base/stored-value.ts';
+import { catchUpWithCluster } from '../cluster/catch-up-with-cluster.ts';
 import { countKeys } from '../placement/count-keys.ts';
 import { routeByKey, routeKeyList, routeScan } from '../placement/route-call.ts';
 import { BULK_DELETE_OPERATIONS } from './writes/bulk-delete-operations.ts';
@@ -357,20 +358,29 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'buckets',
     summary: 'lists the buckets with their policies and key counts',
+    options: {
+      catchUp: flagOption(
+        'first fetch the writes of all peers, for at most 6 s. `mayLack` then names the peers whose writes a gossip bucket may lack',
+      ),
+    },
     output: ({ reply, bucketInfo, policy }) => {
-      const withoutCounts = z.strictObject({ policy, notReady: bucketInfo.shape.notReady });
+      const { notReady, mayLack } = bucketInfo.shape;
+      const withoutCounts = z.strictObject({ policy, notReady, mayLack });
       const row = z.union([bucketInfo, withoutCounts]);
       return reply(z.record(z.string(), row));
     },
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
-    uses: ['kv', 'placement', 'status'],
-    handler: async (caller) => {
+    uses: ['engine', 'kv', 'placement', 'status'],
+    handler: async (caller, _args, { catchUp = false }) => {
+      const findLacking = catchUp ? await catchUpWithCluster(caller.services.engine) : undefined;
       const notReady = caller.services.status.readiness().sync !== undefined;
       const rows = listVisibleBuckets(caller).map(async ({ bucket, mayCount }) => {
         const info = mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name };
-        const row = notReady ? { ...info, notReady } : info;
+        // Only its leader knows what a leader bucket lacks.
+        const mayLack = bucket.policy.usesConsensus ? [] : (findLacking?.(bucket.storedNames) ?? []);
+        const row = { ...info, ...(notReady && { notReady }), ...(mayLack.length > 0 && { mayLack }) };
         return [bucket.uniqueName, row] as const;
       });
       return { value: Object.fromEntries(await Promise.all(rows)) };

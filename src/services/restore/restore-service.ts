@@ -113,7 +113,7 @@ export class RestoreService {
   #countUnreachableHolders(bucket: BucketName): number {
     const { inspector, placement } = this.#peer.engine;
     const compared = inspector.isPartialView ? ['connected', 'alive'] : ['connected'];
-    const unreachable = inspector.peers().filter(({ state }) => !compared.includes(state));
+    const unreachable = inspector.peers('direct').filter(({ state }) => !compared.includes(state));
     // Every peer holds a bucket that is not placed.
     if (!placement.isPlaced(bucket)) return unreachable.length;
     const holders = new Set(placement.listCopies(bucket).map(({ peer }) => peer));

@@ -15,8 +15,10 @@ import { RumeurError } from '../../model/base/errors.ts';
 import type { Engine, EngineListener } from '../../runtime/engine.ts';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
-/** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
+/** How long a starting peer with a link waits for the peers that it cannot reach, or for a leader, in milliseconds. */
 export const MAX_UNREACHABLE_WAIT_MS = 10_000;
+/** How long it waits without a link. Peers that start together have this long to open their ports. */
+const MAX_OFFLINE_WAIT_MS = 1_000;
 export const CATCHING_UP_TEXT = 'the peer is still catching up';
 const ONLY_NEW_PEERS_TEXT =
   'only new peers. Start all of their seeds and its own, or remove the absent ones with removePeer';
@@ -184,7 +186,8 @@ export class CatchUpState implements EngineListener {
       return describeWait(`${CATCHING_UP_TEXT}: it is new, and reaches ${reached}`, waitingFor);
     }
     // The remaining problems depend on other peers, so the wait for them is bounded.
-    const isOverdue = wallClock() - this.lastBehindAt >= MAX_UNREACHABLE_WAIT_MS;
+    const maxWaitMs = engine.inspector.linkCount === 0 ? MAX_OFFLINE_WAIT_MS : MAX_UNREACHABLE_WAIT_MS;
+    const isOverdue = wallClock() - this.lastBehindAt >= maxWaitMs;
     if (isOverdue && !this.#delaysReads) return undefined;
     if (!isWaiting && !needsSync && !isResolving(dns)) return undefined;
     return describeWait(`${CATCHING_UP_TEXT}: it is waiting for other peers`, waitingFor);

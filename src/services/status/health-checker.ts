@@ -2,6 +2,7 @@ import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.ts';
 import type { Readiness } from '../../contract/types/health.ts';
 import type { NotReady } from '../../contract/schemas/status.ts';
 import { describeWait } from '../../reporting/wait-errors.ts';
+import type { VoterInfo } from '../../model/consensus/leadership.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import { toUserName } from '../../model/placement/stored-names.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
@@ -98,7 +99,18 @@ export class HealthChecker {
     const leaderless = groups.filter(({ state }) => state.leaderName === undefined);
     if (leaderless.length === 0) return undefined;
     const voters = leaderless.flatMap(({ state }) => state.leadership.voters);
+    if (!this.#mayFindLeader(voters)) return undefined;
     const absent = voters.filter(({ state }) => state !== 'up').map(({ name }) => name);
     return describeWait('no leader is known yet', [...new Set(absent)]);
+  }
+
+  /** An offline peer finds no leader. A voter still awaits a slow dial, because a rolling update stops the next voter. */
+  #mayFindLeader(voters: readonly VoterInfo[]): boolean {
+    const { inspector, peerId } = this.#dependencies.engine;
+    if (inspector.linkCount > 0 || !inspector.isCutOff) return true;
+    // A sole voter elects itself.
+    if (voters.length > 0 && voters.every(({ id }) => id === peerId)) return true;
+    const isVoter = voters.some(({ id }) => id === peerId);
+    return isVoter && inspector.measureCatchUp().isLinking;
   }
 }

@@ -47,7 +47,7 @@ function findAccess(
   const ids = new Set<string | null>(holders.map(({ id }) => id));
   if (ids.has(engine.peerId)) return 'local';
   if (config.gossip.discovery || ids.size === 0) return 'forwarded';
-  return engine.inspector.peers().some(({ id }) => ids.has(id)) ? 'forwarded' : 'none';
+  return engine.inspector.peers('direct').some(({ id }) => ids.has(id)) ? 'forwarded' : 'none';
 }
 
 function countCopies(holders: readonly BucketHolder[], self: string): PlacementSummary['copies'] {

@@ -216,7 +216,7 @@ function readCopies({ engine, ephemeral }: SnapshotSources): LocalCopy[] {
 }
 
 function readOverlay({ engine: { inspector } }: SnapshotSources): StatusSnapshot['overlay'] {
-  const permanent = inspector.peers().filter(({ temporary }) => !temporary);
+  const permanent = inspector.peers('direct').filter(({ temporary }) => !temporary);
   const peers = permanent.map((row) => {
     const { id, url, state } = row;
     const authenticatedUrl = state === 'connected' ? inspector.findAuthenticatedUrl(row) : undefined;

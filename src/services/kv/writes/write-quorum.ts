@@ -12,7 +12,7 @@ import { VersionVector } from '../../../model/vector/version-vector.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { Reader } from '../reads/reader.ts';
 import { DEFAULT_CALL_TIMEOUT_MS, getRemainingMs } from '../../call-waits.ts';
-import { describeAbsentPeer } from '../../../model/base/absent-peer-hints.ts';
+import { describeAbsentPeer, OFFLINE_HINT } from '../../../model/base/absent-peer-hints.ts';
 
 /** The maximum number of cluster members that an error message lists as not having confirmed the write. */
 const MAX_NAMED_MEMBERS = 8;
@@ -125,9 +125,11 @@ function describeProgress({ holders, members, zones }: QuorumOutcome): string {
   return `${holders.length} of ${members} peers have the write on disk: ${formatNames(names)}`;
 }
 
-function describeMissingPeers({ missing }: QuorumOutcome): string {
+function describeMissingPeers({ missing, holders }: QuorumOutcome): string {
   if (missing.length === 0) return 'Run `rumeur <config> status` to list the peers';
   const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
+  // Only this peer has the write, so it may be the one that is cut off.
+  if (holders.length <= 1) return `No confirmation from ${listed.join(', ')}: ${OFFLINE_HINT}`;
   const onlyId = missing.length === 1 ? missing[0]?.id : undefined;
   return `No confirmation from ${listed.join(', ')}. If a peer is down, ${describeAbsentPeer(onlyId)}`;
 }
