@@ -12,6 +12,9 @@ export type Cause = readonly [writerId: WriterId, lo: number, hi: number, time: 
 /** A total of a counter that a tombstone has deleted. `expiresAt` is absent unless the total had a TTL. */
 export type DeletedTotalRow = readonly [writerId: WriterId, seq: number, total: number, expiresAt?: number];
 
+/** A total of a counter that its writer has replaced since. `time` is in milliseconds since 1970. */
+export type EarlierTotal = readonly [time: number, seq: number, total: number];
+
 /**
  * The metadata of an entry: everything in a write other than its key, value and causal context.
  *
@@ -44,6 +47,8 @@ export interface EntryMeta {
   readonly causes?: readonly Cause[];
   /** In the tombstone of a counter, the totals that readers subtract. See `policies/counter-deletes.ts`. */
   readonly deletedTotals?: readonly DeletedTotalRow[];
+  /** The totals that this one continues, oldest first. See `policies/counter-erasure.ts`. */
+  readonly earlierTotals?: readonly EarlierTotal[];
   /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */
   readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
   /** In the tombstone of a record, the times of its deletes. See `policies/record-codec.ts`. */
@@ -59,6 +64,8 @@ export const MAX_META_LENGTH = 32 * 2 ** 10;
 export const MAX_DELETED_TOTALS_LENGTH = 16_000;
 /** The maximum number of writes that one tombstone is pinned to. Further writes get a further tombstone. */
 export const MAX_PINS = 256;
+/** The maximum number of earlier totals in one write of a counter. */
+export const MAX_EARLIER_TOTALS = 8;
 
 /**
  * Builds the metadata of a value.

@@ -64,8 +64,8 @@ export const readRecordId = (key: string): string => key.slice(0, CALLER_END + D
 export const readCaller = (key: string): string => key.slice(RECORD_PREFIX.length, CALLER_END);
 
 /**
- * Invalidation rules are stored among the records, so they too replicate with their bucket, stay hidden from
- * readers, and expire. No record id contains a colon.
+ * Erasure rules are stored among the records, so they too replicate with their bucket, and stay hidden from
+ * readers. No record id contains a colon.
  */
 export const RULE_PREFIX = `${RECORD_PREFIX}invalidate:`;
 

@@ -1,4 +1,5 @@
 import type { Version } from './renewals-and-invalidations.ts';
+import type { Entry } from './entry.ts';
 import type { Cause, Owner } from './entry-metadata.ts';
 import { type StoredValue, toValueText } from './base/stored-value.ts';
 import type { Stamp } from './timestamp.ts';
@@ -70,6 +71,14 @@ export interface LoadStart {
   readonly forgottenRemovals: number;
 }
 
+/** Selects the writes of a key that a rule of `clear` or `invalidate` erases. */
+export interface Erasure {
+  readonly before: Stamp;
+  readonly tag?: string | undefined;
+  /** A write that will be applied directly after the tombstone. It counts as stored. */
+  readonly incoming?: Entry;
+}
+
 export interface PutOp {
   readonly key: string;
   /** The text of a valid value; `null` deletes. */
@@ -99,6 +108,8 @@ export interface PutOp {
   readonly deletesOldTotalsOnly?: true;
   /** Replaces the delete of a counter by a pinned copy of this tombstone. See `policies/counter-deletes.ts`. */
   readonly pins?: Dot;
+  /** Limits a delete to these writes. Only for policies that have `erase`. */
+  readonly erases?: Erasure;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */
   readonly owner?: Owner;
   /**

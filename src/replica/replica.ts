@@ -61,6 +61,7 @@ import { PubSub } from './messaging/pubsub.ts';
 import { Flood } from './sync/flood.ts';
 import { WriterHistory } from './state/writer-history.ts';
 import { WriterReuse } from './writer-ids/writer-reuse.ts';
+import { RuleKeeper } from './erasure/rule-keeper.ts';
 import { RecordRetention } from './writes/idempotency.ts';
 import { RecordMerger } from './writes/record-merger.ts';
 import { SalvageReplay } from './writes/salvage-replay.ts';
@@ -340,6 +341,7 @@ export class Replica {
 /** The components that change the store also while the peer is stopped. */
 const createWriters = (core: ReplicaCore, raftGroups: Replica['raftGroups']): Component[] => [
   new RecordRetention(core),
+  new RuleKeeper(core),
   new WritePath(core),
   new RewritePreparation(core, () => raftGroups.values().map(({ context }) => context.log)),
 ];

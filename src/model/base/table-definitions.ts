@@ -47,9 +47,9 @@ export const CAPACITIES = {
     subject: 'idempotency records',
     remedy: 'send fewer idempotency keys, or raise `limits.idempotencyBytes` and the heap size',
   },
-  invalidation_rules_bytes: {
-    subject: 'the invalidations of one minute',
-    remedy: 'invalidate fewer different tags, prefixes and patterns',
+  invalidation_entries: {
+    subject: 'the calls of `clear` and `invalidate` that one bucket keeps for absent members',
+    remedy: EVICT_LOST_MEMBERS,
   },
   jwt_connections: {
     subject: 'the connections of all clients with a JWT',
@@ -145,7 +145,7 @@ type CacheName =
   | 'feed_listings'
   | 'history_arrivals'
   | 'history_keys'
-  | 'invalidation_history_bytes'
+  | 'invalidation_rules_bytes'
   | 'jwt_cache'
   | 'jwt_subjects'
   // A full mesh may use most links. A peer that runs out of them changes to a partial view.

@@ -1,11 +1,11 @@
 import { RumeurError } from '../base/errors.ts';
 import { lowerBound } from '../base/collections.ts';
-import { type Cell, hasPermanent, isPermanent, findByDot, without } from '../cell.ts';
+import { type Cell, getCellKey, hasPermanent, isPermanent, findByDot, without } from '../cell.ts';
 import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.ts';
 import { atMost, highest, subtract } from '../base/intervals.ts';
 import type { PutOp, WriteContext } from '../write-op.ts';
 import type { WriteContent, WriterState } from './policy.ts';
-import { maxStamp, STAMP_ZERO } from '../timestamp.ts';
+import { maxStamp, type Stamp, STAMP_ZERO } from '../timestamp.ts';
 import { VersionVector } from '../vector/version-vector.ts';
 import { greatestStamp, resolveContext } from './client-causal-context.ts';
 
@@ -110,7 +110,21 @@ export function hasTooManySiblings(writes: readonly UnsealedEntry[]): boolean {
 export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector): WriteContent | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
   if (op.value === null && !hasPermanent(replaced)) return undefined;
-  const unseen = op.context ? without(cell, replaced) : [];
+  return replaceEntries(cell, replaced, op, vector);
+}
+
+/** Implements `erase` for `siblings` and `set`. @throws like `prepareCausalWrite` */
+export function eraseCausally(
+  cell: Cell,
+  selected: Cell,
+  _before: Stamp,
+  { vector }: WriterState,
+): WriteContent {
+  return replaceEntries(cell, selected, { key: getCellKey(cell), value: null }, vector);
+}
+
+function replaceEntries(cell: Cell, replaced: Cell, op: PutOp, vector: VersionVector): WriteContent {
+  const unseen = replaced === cell ? [] : without(cell, replaced);
   const seen = buildContext(replaced, unseen, vector);
   if (op.value === null) checkDelete(replaced, op.key, seen);
   return buildContent(op, seen);

@@ -4,13 +4,14 @@
  * subtract them. See "Deleted counters" in docs/internals/replication.md.
  */
 import type { WriterId } from '../base/ids.ts';
-import type { Cell } from '../cell.ts';
+import { type Cell, getCellKey } from '../cell.ts';
 import type { Entry } from '../entry.ts';
 import { type DeletedTotalRow, MAX_DELETED_TOTALS_LENGTH, MAX_PINS } from '../entry-metadata.ts';
 import { getExpiry, hasValue } from '../ttl.ts';
 import { type Dot, isSameDot } from '../vector/dot.ts';
 import { VersionVector } from '../vector/version-vector.ts';
 import type { WriterTotal } from '../write-op.ts';
+import { buildContent } from './causal-merge.ts';
 import { greatestStamp } from './client-causal-context.ts';
 import { continuesTotal, type CounterTotal, listRunningTotals, readTotal } from './counter-total.ts';
 import type { WriteContent } from './policy.ts';
@@ -71,10 +72,25 @@ export function subtractDeleted(
 }
 
 /**
+ * Returns the tombstone that supersedes some entries of a cell.
+ * @param deleter the writer of the tombstone, if none of its totals stays
+ */
+export function prepareTombstone(cell: Cell, removed: Cell, deleter?: WriterId): WriteContent {
+  const dots = new VersionVector();
+  for (const { writerId, seq, context } of removed) {
+    dots.add(writerId, 1, seq);
+    if (context) dots.merge(context);
+  }
+  const content = buildContent({ key: getCellKey(cell), value: null }, { dots, stamp: greatestStamp(cell) });
+  const deletedTotals = listDeletedTotals(removed, deleter);
+  return deletedTotals.length > 0 ? { ...content, meta: { deletedTotals } } : content;
+}
+
+/**
  * Returns the rows of a tombstone that supersedes these entries. If they do not all fit, it returns those of the
  * newest writes, whose writers are the most likely to continue.
  */
-export function listDeletedTotals(removed: Cell, deleter: WriterId): DeletedTotalRow[] {
+function listDeletedTotals(removed: Cell, deleter?: WriterId): DeletedTotalRow[] {
   const latest = new Map<WriterId, DeletedTotalRow>();
   // The opening bracket of the list.
   let length = 1;

@@ -5,7 +5,7 @@ import { hasValue, findLastExpiry } from '../ttl.ts';
 import { RumeurError } from '../base/errors.ts';
 import { getOrCreate } from '../base/collections.ts';
 import { highest } from '../base/intervals.ts';
-import { buildMeta } from '../entry-metadata.ts';
+import { buildMeta, type EntryMeta } from '../entry-metadata.ts';
 import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.ts';
 import {
   BASIC_CAPABILITIES,
@@ -15,21 +15,14 @@ import {
   asPut,
   rejectContext,
 } from './policy.ts';
-import { VersionVector } from '../vector/version-vector.ts';
+import { createAdmit, contextWithoutOwn, includesContext, rewriteCausalEntry } from './causal-merge.ts';
 import {
-  createAdmit,
-  buildContent,
-  contextWithoutOwn,
-  includesContext,
-  rewriteCausalEntry,
-} from './causal-merge.ts';
-import { greatestStamp } from './client-causal-context.ts';
-import {
-  listDeletedTotals,
   preparePinnedCopy,
+  prepareTombstone,
   readDeletedTotals,
   subtractDeleted,
 } from './counter-deletes.ts';
+import { eraseTotals, extendHistory, getOldestStamp } from './counter-erasure.ts';
 import {
   continuesTotal,
   type CounterTotal,
@@ -152,6 +145,8 @@ export const counter: Policy = {
     const values = visible.filter(hasValue);
     return op.resets ? reset(cell, values, op, writer) : increment(cell, values, op, writer);
   },
+  getRuleStamp: getOldestStamp,
+  erase: eraseTotals,
   rewrite: rewriteTotal,
 };
 
@@ -235,7 +230,8 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   // id, the new total must still supersede the totals that were carried over from the old id.
   const context = findOwnTotal(cell, writer.writerId)?.context;
   const windowTotals = previous ? [previous] : visible;
-  const meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
+  let meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
+  if (previous && writer.isCutOff) meta = { ...meta, earlierTotals: extendHistory(previous, before.total) };
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
@@ -320,19 +316,20 @@ function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | unde
   rejectContext(op);
   if (!cell.some(hasValue)) return undefined;
   const removed = op.deletesOldTotalsOnly ? listOldTotals(cell) : cell;
-  const dots = new VersionVector();
-  for (const { writerId, seq, context } of removed) {
-    dots.add(writerId, 1, seq);
-    if (context) dots.merge(context);
-  }
-  const content = buildContent(op, { dots, stamp: greatestStamp(cell) });
-  const deletedTotals = listDeletedTotals(removed, writer.writerId);
-  return deletedTotals.length > 0 ? { ...content, meta: { deletedTotals } } : content;
+  return prepareTombstone(cell, removed, writer.writerId);
+}
+
+/** Earlier totals have the sequence numbers of their writer id, so they mean nothing under another. */
+function omitHistory(meta: EntryMeta | undefined): EntryMeta | undefined {
+  if (!meta?.earlierTotals) return meta;
+  const { earlierTotals: _omitted, ...rest } = meta;
+  return rest;
 }
 
 /** Rewrites a total or a delete under a new writer id. */
 function rewriteTotal(entry: Entry, writer: WriterState, cell: Cell = [entry]): WriteContent {
-  const { writerId, seq, stamp, meta } = entry;
+  const { writerId, seq, stamp } = entry;
+  const meta = omitHistory(entry.meta);
   if (!hasValue(entry)) return { ...rewriteCausalEntry(entry, writer), ...(meta && { meta }) };
   const seqAtOpen = writer.firstSeq - 1;
   const context = contextWithoutOwn(entry, writer);

@@ -10,7 +10,13 @@ import type { Cell } from '../cell.ts';
 import { isSameDot } from '../vector/dot.ts';
 import { compareEntries, compareWrites, type Entry } from '../entry.ts';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.ts';
-import { createRecreationError, EPHEMERAL_EXPIRY, isDeletable, rankRecreation } from '../ephemeral-keys.ts';
+import {
+  createRecreationError,
+  EPHEMERAL_EXPIRY,
+  getVersionToInvalidate,
+  isDeletable,
+  rankRecreation,
+} from '../ephemeral-keys.ts';
 import { applyPatch } from '../patch.ts';
 import { hasValue } from '../ttl.ts';
 import type { InvalidateOp, PatchOp, PutOp, TouchOp } from '../write-op.ts';
@@ -67,6 +73,16 @@ export const lww: Policy = {
       ? buildRecreationMeta(cell, put, put.recreates, writer)
       : buildValueMeta(put, put.owner);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
+  },
+
+  erase(cell, selected) {
+    // The first entry has the greatest version, so its invalidation also supersedes the others.
+    const current = selected[0] as Entry;
+    const amendment = prepareInvalidation(cell, {
+      key: current.key,
+      invalidates: getVersionToInvalidate(current),
+    });
+    return amendment && { ...amendment, above: (cell.at(-1) as Entry).stamp };
   },
 
   rewrite: rewriteUnderNewWriterId,

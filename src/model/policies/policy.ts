@@ -120,6 +120,21 @@ export interface Policy extends PolicyCapabilities {
    */
   prepare(cell: Cell, op: LocalOp, writer: WriterState, visible?: Cell): WriteContent | undefined;
   /**
+   * Returns the tombstone that erases what precedes `before` in the `selected` entries, and keeps the rest of the
+   * cell. It returns `undefined` if that is already erased. Without it, `clear` and `invalidate` leave no rule.
+   */
+  readonly erase?: (
+    cell: Cell,
+    selected: Cell,
+    before: Stamp,
+    writer: WriterState,
+  ) => WriteContent | undefined;
+  /**
+   * Returns the timestamp of the oldest content of a write with a value, or with `isByTag` that of its tags. A later
+   * rule applies to the write. Default: the timestamp of its version.
+   */
+  readonly getRuleStamp?: (entry: Entry, isByTag: boolean) => Stamp;
+  /**
    * Returns the content to use when an entry is rewritten under a new writer id. Called when the old writer
    * id is found to have been reused. The caller removes the old entry.
    * @param cell the key's stored entries, including `entry`; default: the entry alone
@@ -141,6 +156,8 @@ export interface WriterState {
    * may still hold those tombstones.
    */
   readonly droppedUpTo: Stamp;
+  /** Whether this peer may be missing the erasures of another. Only a bucket of counters has it. */
+  readonly isCutOff?: boolean;
   /** Required if the policy merges fields. */
   readonly records?: RecordContext | undefined;
 }

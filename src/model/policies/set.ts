@@ -2,6 +2,7 @@ import { RumeurError } from '../base/errors.ts';
 import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.ts';
 import {
   createAdmit,
+  eraseCausally,
   hasTooManySiblings,
   prepareCausalWrite,
   rewriteCausalEntry,
@@ -43,6 +44,7 @@ export const set: Policy = {
     return prepareCausalWrite(cell, put, vector);
   },
 
+  erase: eraseCausally,
   rewrite: rewriteCausalEntry,
 };
 

@@ -1,6 +1,7 @@
 import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.ts';
 import {
   createAdmit,
+  eraseCausally,
   hasTooManySiblings,
   prepareCausalWrite,
   rewriteCausalEntry,
@@ -26,5 +27,6 @@ export const siblings: Policy = {
     if (!content) return undefined;
     return put.fromBackup ? { ...content, meta: { fromBackup: true } } : content;
   },
+  erase: eraseCausally,
   rewrite: rewriteCausalEntry,
 };

@@ -5,6 +5,7 @@ import {
   type EntryMeta,
   formatMeta,
   MAX_DELETED_TOTALS_LENGTH,
+  MAX_EARLIER_TOTALS,
   MAX_PINS,
   MAX_META_LENGTH,
 } from '../../model/entry-metadata.ts';
@@ -28,6 +29,7 @@ const MAX_HOST_LENGTH = 64;
 /** A cause is `[writer id, first, last, time]`, and a version reference is `[stamp, writer id, seq]`. */
 const CAUSE_LENGTH = 4;
 const VERSION_REF_LENGTH = 3;
+const EARLIER_TOTAL_LENGTH = 3;
 
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
 const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>> = {
@@ -41,6 +43,8 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   fromBackup: (value) => value === true,
   causes: (value) => Array.isArray(value) && value.length <= MAX_CAUSES && value.every(isCause),
   deletedTotals: areDeletedTotals,
+  earlierTotals: (value) =>
+    Array.isArray(value) && value.length <= MAX_EARLIER_TOTALS && value.every(isEarlierTotal),
   pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
   deletes: (value) => typeof value === 'string',
 };
@@ -140,6 +144,12 @@ function isDeletedTotal(value: unknown): boolean {
   const [writerId, seq, total, ...expiry] = value as unknown[];
   if (expiry.length > 1 || !expiry.every(isPositiveInteger)) return false;
   return isId(writerId) && isPositiveInteger(seq) && Number.isSafeInteger(total);
+}
+
+function isEarlierTotal(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== EARLIER_TOTAL_LENGTH) return false;
+  const [time, seq, total] = value as unknown[];
+  return Number.isSafeInteger(time) && isPositiveInteger(seq) && Number.isSafeInteger(total);
 }
 
 function isPin(value: unknown): boolean {

@@ -7,6 +7,7 @@ import type { Policy, PolicyName } from '../../model/policies/policy.ts';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.ts';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
 import type { StoredBucket, SyncTarget } from '../state/store-interface.ts';
+import { BucketRules } from '../state/bucket-rules.ts';
 import { ConflictIndex } from '../state/conflict-index.ts';
 import { RemovalHistory } from '../state/removal-history.ts';
 import type { PurgeRecord } from '../sync/purge-record.ts';
@@ -70,6 +71,8 @@ export interface BucketState {
   /** Set from the adoption of a GC watermark until the sync ends. Only `Turn.setSyncTarget` changes it. */
   syncTarget: SyncTarget | undefined;
   readonly removals: RemovalHistory;
+  /** The rules of `clear` and `invalidate`. */
+  readonly rules: BucketRules;
   /** Whether a repair may have removed values. It is not stored, so a peer that restarts during a sync assumes so. */
   mayHavePurged: boolean;
   /** The hash of the permanent values. */
@@ -142,6 +145,7 @@ export function openBucket(
     lastPurge: undefined,
     syncTarget: stored?.syncTarget,
     removals: new RemovalHistory(gcWatermark, stored?.removals),
+    rules: new BucketRules(),
     mayHavePurged: stored !== undefined && !gcWatermark.within(stored.vector),
     stateHash: hashTree.total,
     hashTree,
@@ -166,6 +170,10 @@ export function openBucket(
  */
 export const hasUncoveredDeletes = ({ consistentFrom, vector }: BucketState): boolean =>
   consistentFrom > 0 && consistentFrom > vector.count();
+
+/** Whether the bucket stores anything that waits for GC consent. */
+export const awaitsConsent = ({ collectable, rules }: BucketState): boolean =>
+  collectable > 0 || rules.size > 0;
 
 /** Whether this peer has adopted a GC watermark, and has not received all of the writes in it yet. */
 export const isBehindOwnWatermark = ({ gcWatermark, vector }: BucketState): boolean =>

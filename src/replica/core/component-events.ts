@@ -83,7 +83,9 @@ export type ReplicaEvent =
       readonly key: string;
       readonly cell: Cell;
     }
-  /** An idempotency record was stored, or deleted if `cell` is empty. */
+  /** A write has made erasure rules pending. */
+  | { readonly kind: 'rulesPending'; readonly bucket: BucketState }
+  /** An idempotency record or the entry of erasure rules was stored, or deleted if `cell` is empty. */
   | { readonly kind: 'recorded'; readonly bucket: BucketState; readonly key: string; readonly cell: Cell }
   /**
    * A quorum has stored these writes. All of the writes are new to this peer. `from` is the link to the

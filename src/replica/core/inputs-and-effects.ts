@@ -2,6 +2,7 @@ import type { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName, LinkId, PeerId, PeerSessionId } from '../../model/base/ids.ts';
 import type { Cell } from '../../model/cell.ts';
 import type { Entry } from '../../model/entry.ts';
+import type { ErasureRule } from '../../model/erasure/erasure-rule.ts';
 import type { RawLocalOp } from '../../model/write-op.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { Quorum } from '../../model/quorum.ts';
@@ -156,6 +157,8 @@ export type ReplicaInput =
       readonly bucket: BucketName;
       readonly entries: readonly Entry[];
     }
+  /** The caller has applied a delivery of rules. It passes the same array. */
+  | ({ readonly kind: 'rulesApplied' } & PendingRules)
   /** All writes recovered from the corrupt store have been replayed. */
   | { readonly kind: 'salvaged' }
   /**
@@ -385,12 +388,12 @@ export type Delivery =
   | StatusRequest
   | StatusResponse
   | OverdueTransaction
-  | ReceivedRule;
+  | PendingRules;
 
-/** The entry in which another peer has stored an invalidation rule. */
-interface ReceivedRule {
+/** Asks the caller to apply rules to the stored values. The replica repeats it until it gets `rulesApplied`. */
+export interface PendingRules {
   readonly bucket: BucketName;
-  readonly rule: Entry;
+  readonly rules: readonly ErasureRule[];
 }
 
 /**

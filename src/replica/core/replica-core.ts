@@ -45,6 +45,8 @@ export interface ReplicaOptions {
   readonly links: number;
   readonly deltaChunkBytes: number;
   readonly idempotencyBytes: number;
+  /** Default: `MAX_RULE_INDEX_BYTES`. */
+  readonly ruleIndexBytes?: number;
   /**
    * Whether other peers may rely on this peer's store: it outlives the process, and the peer is not temporary.
    * Only durable peers become members, and tombstone collection waits only for members (rule "GC consent" in
@@ -145,6 +147,8 @@ export interface MemberDirectory {
   isBanned(peer: PeerId): boolean;
   /** Whether the table has a record of any other peer. */
   readonly hasOthers: boolean;
+  /** Whether a member that is not evicted is down. */
+  readonly hasDown: boolean;
   /** Returns a hash of the member records. Peers with the same records get the same hash. */
   hash(): Uint8Array;
   /** Lists the members that are not evicted. */
@@ -160,6 +164,7 @@ export const NO_MEMBERS: MemberDirectory = {
   isDown: () => false,
   isBanned: () => false,
   hasOthers: false,
+  hasDown: false,
   hash: () => new Uint8Array(16),
   listActive: () => [],
   listOutdated: () => [],

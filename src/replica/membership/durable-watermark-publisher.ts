@@ -17,7 +17,7 @@ import {
   pickStatusStamps,
   PROTOCOL_ROW,
 } from '../../protocol/member-records.ts';
-import type { BucketState } from '../core/bucket-state.ts';
+import { awaitsConsent, type BucketState } from '../core/bucket-state.ts';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.ts';
 import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.ts';
 import type { MembershipSync } from './membership-sync.ts';
@@ -162,12 +162,12 @@ export class DurableWatermarkPublisher {
 
   /** Whether other peers may need the new writes of a bucket to be announced. */
   #isAwaited(name: BucketName, announced: VersionVector): boolean {
-    const { collectable, gcWatermark } = this.#core.buckets.get(name) as BucketState;
+    const bucket = this.#core.buckets.get(name) as BucketState;
     // The first writes show that the bucket is in use (rule "meet before bootstrap").
     if (announced.size === 0) return true;
     // Only an announcement shows that this peer has the collected deletes (rule "outdated neighbour").
-    if (!gcWatermark.within(announced)) return true;
-    return collectable > 0;
+    if (!bucket.gcWatermark.within(announced)) return true;
+    return awaitsConsent(bucket);
   }
 
   /**

@@ -74,6 +74,7 @@ export class MemberTable {
   /** The member records, ordered by the time of their last change, oldest first. */
   readonly #records = new Map<PeerId, MemberRecord>();
   readonly #outdated = new Set<MemberRecord>();
+  readonly #down = new Set<MemberRecord>();
   readonly #log: MembershipLog;
   readonly #hash = new SetHash();
   #version = 0;
@@ -96,6 +97,7 @@ export class MemberTable {
     this.#drop(this.#records.get(record.peer));
     this.#records.set(record.peer, record);
     if (isOutdated(record) && !isEvicted(record)) this.#outdated.add(record);
+    if (isDown(record) && !isEvicted(record)) this.#down.add(record);
     this.#version++;
     this.#hash.add(readHash128(hashMemberVersion(record)));
     if (record.peer === this.#core.self.peer) {
@@ -108,6 +110,7 @@ export class MemberTable {
     if (!record) return;
     this.#records.delete(record.peer);
     this.#outdated.delete(record);
+    this.#down.delete(record);
     this.#hash.remove(readHash128(hashMemberVersion(record)));
     this.#pool.remove(record);
   }
@@ -127,6 +130,10 @@ export class MemberTable {
 
   get size(): number {
     return this.#records.size;
+  }
+
+  get hasDown(): boolean {
+    return this.#down.size > 0;
   }
 
   /** Whether the table has a record of any other peer. */

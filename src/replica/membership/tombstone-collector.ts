@@ -5,13 +5,15 @@ import { pairs } from '../../model/base/intervals.ts';
 import { isSystemBucket, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.ts';
 import { isPlaceholder, PLACEHOLDER_RETENTION_MS } from '../../model/consensus/load-placeholder.ts';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.ts';
+import type { Version } from '../../model/renewals-and-invalidations.ts';
 import { toRemoval } from '../../model/removal.ts';
 import { getExpiry, MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.ts';
 import { type Stamp, createStamp, stampMillis } from '../../model/timestamp.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.ts';
-import type { BucketState } from '../core/bucket-state.ts';
+import { awaitsConsent, type BucketState } from '../core/bucket-state.ts';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
+import { collectRules } from '../state/collect-rules.ts';
 import { invalidateShadowedBy } from '../state/invalidate-stale-renewals.ts';
 import { isFragmented } from '../state/vector-limits.ts';
 import { mustKeepCounterTombstone, pinCounterTombstone } from './counter-tombstones.ts';
@@ -33,6 +35,8 @@ const FULL_SCAN_MS = 60_000;
 interface Collectable {
   readonly dots: VersionVector;
   readonly upTo: Stamp | undefined;
+  /** `dots` without regard to the durable consumers, which read no rules. */
+  readonly consented: VersionVector;
   /** A durable consumer needs the values that expire after this time, in milliseconds since 1970. */
   readonly heldAfter: number;
 }
@@ -110,7 +114,7 @@ export class TombstoneCollector {
     if (turn.now >= this.#scanAt) {
       this.#scanAt = turn.now + this.#publisher.getIntervalMs() / SCANS_PER_ANNOUNCEMENT;
       for (const bucket of this.#core.buckets.values()) {
-        if (bucket.collectable > 0 && !this.#due.has(bucket)) this.#startScan(turn, bucket);
+        if (awaitsConsent(bucket) && !this.#due.has(bucket)) this.#startScan(turn, bucket);
       }
     }
     for (const bucket of this.#due) {
@@ -124,7 +128,7 @@ export class TombstoneCollector {
   requestScan(turn: Turn, request: number, expiredUpTo: number): void {
     // The caller has given up on the earlier request.
     if (this.#requested) turn.reply(this.#requested.request, { kind: 'done' });
-    const buckets = [...this.#core.buckets.values()].filter(({ collectable }) => collectable > 0);
+    const buckets = [...this.#core.buckets.values()].filter(awaitsConsent);
     this.#requested = { request, expiredUpTo, buckets: new Set(buckets) };
     this.#progress.clear();
     for (const bucket of buckets) this.#startScan(turn, bucket);
@@ -166,8 +170,8 @@ export class TombstoneCollector {
 
   nextWakeAt(now: number): number {
     if (this.#due.size > 0 || this.#requested) return now;
-    for (const { collectable } of this.#core.buckets.values()) {
-      if (collectable > 0) return this.#scanAt;
+    for (const bucket of this.#core.buckets.values()) {
+      if (awaitsConsent(bucket)) return this.#scanAt;
     }
     return Infinity;
   }
@@ -210,13 +214,14 @@ export class TombstoneCollector {
     if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
     // A hold only narrows the result. Unlike an announcement, it may cover writes that this peer lacks.
     const holds = this.#listHolds(turn, bucket);
-    const limits = [...vectors, ...holds.map(({ covered }) => covered)];
-    const dots = limits.reduce((all, vector) => all.intersect(vector), bucket.vector.clone());
+    const consented = vectors.reduce((all, vector) => all.intersect(vector), bucket.vector.clone());
+    const dots = holds.reduce((all, { covered }) => all.intersect(covered), consented);
     // The cursor of a slow consumer can have so many gaps that the GC watermark would not fit in a message.
     if (holds.length > 0 && isFragmented(dots)) return undefined;
     const mayMissHolders = hasNoMembers || this.#awaitsFirstPeer();
     return {
       dots,
+      consented,
       heldAfter: Math.min(...holds.map(({ expiredUpTo }) => expiredUpTo)),
       upTo: mayMissHolders ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
     };
@@ -290,7 +295,8 @@ export class TombstoneCollector {
       const message = `garbage-collected ${dropped} tombstones of bucket '${bucket.name}'`;
       turn.log('debug', 'tombstones-dropped', message, { remaining: bucket.collectable });
     }
-    return scanned > MAX_SCANNED_PER_TURN;
+    if (scanned > MAX_SCANNED_PER_TURN) return true;
+    return collectRules(turn, bucket, (source) => hasConsent(source, collectable));
   }
 
   /** Returns `false` if the tombstone must be kept until a later scan. */
@@ -345,6 +351,9 @@ export class TombstoneCollector {
     return this.#listRemoteVectors(bucket).some((vector) => vector.intersect(missing).size > 0);
   }
 }
+
+const hasConsent = (write: Version, { consented, upTo }: Collectable): boolean =>
+  consented.covers(write) && (upTo === undefined || write.stamp <= upTo);
 
 /**
  * Decides which expired values may be garbage-collected.

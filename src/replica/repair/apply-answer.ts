@@ -10,6 +10,7 @@ import type { AnswerMessage, ListedEntry } from '../../protocol/messages.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { widenGcWatermark, isFragmented, canAddWriter } from '../state/vector-limits.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
+import { eraseLateWrite } from '../state/erase-late-write.ts';
 import { invalidateIfCollected, invalidateShadowedBy } from '../state/invalidate-stale-renewals.ts';
 import type { Turn } from '../core/turn.ts';
 import { adoptWatermark } from '../sync/outdated-neighbours.ts';
@@ -131,6 +132,7 @@ function applyCompeting(
     core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
     if (!mayBeCollected(bucket, entry)) {
+      eraseLateWrite(core, turn, bucket, entry);
       const isApplied = turn.apply(bucket, entry);
       if (isApplied) stats.repaired++;
     }

@@ -4,7 +4,7 @@ import { RumeurError } from '../../model/base/errors.ts';
 import { FairShare } from '../../model/base/fair-share.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
 import type { BucketName } from '../../model/base/ids.ts';
-import { isRuleKey, readCaller, readRecordId } from '../../model/idempotency-record-keys.ts';
+import { readCaller, readRecordId } from '../../model/idempotency-record-keys.ts';
 
 /** The memory that a record uses in this table and in the store's index, excluding its value. */
 const RECORD_OVERHEAD_BYTES = 768;
@@ -80,8 +80,7 @@ export class IdempotencyTable {
   /** Adds a record, or replaces the record with the same store key. */
   add(bucket: BucketName, key: string, valueBytes: number, deleteAt: number): void {
     this.remove(bucket, key);
-    // Invalidation rules have a quota of their own.
-    const bytes = isRuleKey(key) ? 0 : RECORD_OVERHEAD_BYTES + valueBytes;
+    const bytes = RECORD_OVERHEAD_BYTES + valueBytes;
     const record = { bucket, key: copyString(key), bytes, deleteAt };
     const id = readRecordId(record.key);
     const recordsById = getOrCreate(this.#records, bucket, () => new Map());

@@ -6,6 +6,7 @@ import type { Frame } from '../../protocol/frame/frame.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
 import { deleteLateRecord } from '../state/collected-records.ts';
+import { eraseLateWrite, mayErase, mayEraseAny } from '../state/erase-late-write.ts';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
 import type { Turn } from '../core/turn.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
@@ -20,6 +21,7 @@ export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketSt
   const isLate = mayBeLate && turn.get(bucket, op.key).length === 0;
   core.clock.observe(op.stamp);
   invalidateIfCollected(turn, bucket, op);
+  eraseLateWrite(core, turn, bucket, op);
   if (bucket.policy.mergesFields) deleteLateRecord(turn, bucket, op);
   const isApplied = turn.apply(bucket, op);
   if (!isApplied) core.counters.conflicts++;
@@ -33,7 +35,7 @@ export function applyRemoteFrame(core: ReplicaCore, turn: Turn, bucket: BucketSt
   core.clock.observe(frame.maxStamp);
   // A change of a deleted record can be newer than the tombstone.
   const mayChangeDeleted = bucket.policy.mergesFields && bucket.removals.size > 0;
-  if (mayBeLate || mayChangeDeleted) frame.entries.forEach(applyEntry);
+  if (mayBeLate || mayChangeDeleted || mayEraseAny(bucket, frame)) frame.entries.forEach(applyEntry);
   else turn.applyFrame(bucket, frame, applyEntry);
 }
 
@@ -71,7 +73,8 @@ function applyLargeCells(
   const byKey = new Map<string, Entry[]>();
   for (const entry of collectEntries(frames)) {
     // A write that may be late needs the check in `applyRemoteWrite`.
-    if (entry.stamp > bucket.droppedUpTo) getOrCreate(byKey, entry.key, () => []).push(entry);
+    const mayBeLate = entry.stamp <= bucket.droppedUpTo || mayErase(bucket, entry);
+    if (!mayBeLate) getOrCreate(byKey, entry.key, () => []).push(entry);
   }
   for (const [key, entries] of byKey) {
     if (entries.length <= LARGE_CELL_ENTRIES) continue;

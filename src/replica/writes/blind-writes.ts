@@ -69,6 +69,7 @@ const isBlind = (op: RawLocalOp): op is BlindOp =>
   op.ifVersion === undefined &&
   op.context === undefined &&
   op.owner === undefined &&
+  op.erases === undefined &&
   op.idempotencyKey === undefined &&
   !isInternalRecordKey(op.key);
 

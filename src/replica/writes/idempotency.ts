@@ -5,7 +5,6 @@ import { compareWrites } from '../../model/entry.ts';
 import {
   hashText,
   isRuleKey,
-  readRecordId,
   toRecordId,
   RECORD_PREFIX,
   RECORD_TTL_MS,
@@ -235,6 +234,8 @@ export class RecordRetention implements Component {
 
   /** Updates the idempotency table after a record has been stored or removed. */
   #update(turn: Turn, bucket: BucketName, key: string, [entry]: Cell): void {
+    // `RuleKeeper` manages these entries.
+    if (isRuleKey(key)) return;
     const { idempotency, options } = this.#core;
     // A record without an expiry time is damaged. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
@@ -242,17 +243,10 @@ export class RecordRetention implements Component {
       idempotency.remove(bucket, key);
       return;
     }
-    const isRule = isRuleKey(key);
-    // A repeated invalidation keeps its place in the queue, which would otherwise grow with each call.
-    if (isRule) {
-      const indexed = idempotency.find(bucket, readRecordId(key));
-      if (indexed.some((record) => record.key === key)) return;
-    }
     const now = readClusterTime(this.#core, turn);
     // Add the allowed clock drift, because the clock of the peer that wrote the record may be behind. The
     // deadline is in monotonic time, so later jumps of the wall clock do not move it.
-    const driftMs = isRule ? 0 : options.maxClockDriftMs;
-    const leftMs = Math.min(getExpiry(entry) + driftMs - now, RECORD_TTL_MS);
+    const leftMs = Math.min(getExpiry(entry) + options.maxClockDriftMs - now, RECORD_TTL_MS);
     const deleteAt = Math.ceil((turn.now + leftMs) / DEADLINE_STEP_MS) * DEADLINE_STEP_MS;
     // Use `valueBytes` where available. Reading the value itself would cost one disk read per record at
     // start-up.
@@ -272,19 +266,7 @@ export class RecordRetention implements Component {
       if (!record) return;
       const bucket = buckets.get(record.bucket);
       if (!bucket) return;
-      const cell = turn.get(bucket, record.key);
-      if (this.#isRepeatedRule(turn, cell)) {
-        this.#update(turn, bucket.name, record.key, cell);
-      } else {
-        for (const entry of cell) turn.remove(bucket, entry);
-      }
+      for (const entry of turn.get(bucket, record.key)) turn.remove(bucket, entry);
     }
-  }
-
-  /** Whether an invalidation rule got a later expiry after its deletion was scheduled. */
-  #isRepeatedRule(turn: Turn, [entry]: Cell): boolean {
-    if (!entry || !isRuleKey(entry.key)) return false;
-    const leftMs = getExpiry(entry) - readClusterTime(this.#core, turn);
-    return leftMs > 0 && leftMs <= RECORD_TTL_MS;
   }
 }

@@ -31,6 +31,7 @@ import { createRecordContext } from '../state/collected-records.ts';
 import { findWriterLimitError } from '../state/vector-limits.ts';
 import { writeBlind } from './blind-writes.ts';
 import { writeIdempotent } from './idempotency.ts';
+import { isCutOff, prepareContent } from './prepare-content.ts';
 import { checkLoad, rankByLoadStart } from './leased-writes.ts';
 import type { WritePublisher } from './write-publisher.ts';
 
@@ -296,7 +297,7 @@ export class LocalWriter {
     const visible = this.#filterVisible(turn, bucket.policy.resolve(cell));
     if ('ifVersion' in op) checkPrecondition(visible, op);
     if ('patch' in op) checkPatchTarget(visible, op);
-    let content = bucket.policy.prepare(cell, op, this.#getWriterState(turn, bucket), visible);
+    let content = prepareContent(bucket.policy, { cell, visible }, op, this.#getWriterState(turn, bucket));
     if (content && 'load' in op) {
       checkLoad(bucket, op.key, cell, op.load);
       content = rankByLoadStart(content, bucket, this.#core.writerId, op.load);
@@ -341,6 +342,7 @@ export class LocalWriter {
       runId: this.#runId,
       vector,
       droppedUpTo,
+      isCutOff: bucket.policy.features.has('counters') && isCutOff(this.#core),
       records: bucket.policy.mergesFields ? createRecordContext(this.#core, turn, bucket) : undefined,
     };
   }

@@ -5,6 +5,7 @@ import type { Component, InputHandlers } from '../core/component.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.ts';
 import { findMissingDots } from '../sync/remote-vectors.ts';
+import { eraseLateWrite } from '../state/erase-late-write.ts';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
 import type { ReplicaInput } from '../core/inputs-and-effects.ts';
 import type { Turn } from '../core/turn.ts';
@@ -153,6 +154,7 @@ function applySalvaged(
     // In that case, do not advance the logical clock to its timestamp.
     if (!core.clock.isBeyondHorizon(entry.stamp, turn.wall)) core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
+    eraseLateWrite(core, turn, bucket, entry);
     turn.apply(bucket, entry);
   }
   turn.coverAll(bucket, VersionVector.fromDots(lost));

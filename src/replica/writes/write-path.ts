@@ -6,7 +6,6 @@ import type { Turn } from '../core/turn.ts';
 import { RollbackDetector } from './rollback-detector.ts';
 import { LocalWriter } from './local-writer.ts';
 import { WritePublisher } from './write-publisher.ts';
-import { isRuleKey } from '../../model/idempotency-record-keys.ts';
 
 /**
  * The component that executes local writes and manages the writer id. It ensures that two different writes
@@ -73,13 +72,6 @@ export class WritePath implements Component {
       },
       wroteFrame: (_turn, { bucket, frame }) =>
         rollbackDetector.onLocalWrite(bucket, frame.first, frame.last),
-      recorded: (turn, { bucket, key, cell }) => {
-        const [rule] = cell;
-        if (!rule || !isRuleKey(key) || !bucket.policy.hasAmendments) return;
-        // An earlier holder of this peer's writer id may have stored the rule.
-        const isRemote = rule.writerId !== core.writerId || turn.source !== undefined;
-        if (isRemote) turn.deliver({ bucket: bucket.name, rule });
-      },
       remoteVector: (_turn, { bucket, covered }) => rollbackDetector.onRemoteVector(bucket, covered),
       same: (_turn, { bucket }) => rollbackDetector.releaseWrites(bucket),
       repairEnded: (turn, { link, report }) => {

@@ -51,7 +51,7 @@ import { parseBounds } from './writes/bounds.ts';
 import { requireRecordSupport } from './writes/require-record-support.ts';
 import { PendingValues } from './writes/pending-values.ts';
 import { LoadLeases } from './writes/load-leases.ts';
-import type { RuleFilter } from './tags/invalidation-rules.ts';
+import type { RuleFilter } from '../../model/erasure/erasure-rule.ts';
 
 const USE_PLAIN_GET = 'read this bucket with a plain get';
 
@@ -96,9 +96,8 @@ export class KvService implements Reads, EngineListener {
     this.#invalidations = new Invalidations({
       now: ephemeral.clock,
       view: (bucket) => reads.reader.completeView(bucket),
-      tables,
-      onLog: dependencies.onLog,
       engine,
+      whenOrdered: (bucket) => reads.whenOrdered(bucket),
       whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),
       write: (bucket, ops) => this.write(bucket, ops),
@@ -406,24 +405,21 @@ export class KvService implements Reads, EngineListener {
   /**
    * Deletes the values on this peer that match the filter. If an older write that matches the filter arrives
    * later from another peer, it is deleted on arrival.
-   * @param caller the client's `callerId`. Each caller has a quota of invalidation rules.
    * @returns the number of values deleted at this peer
-   * @throws `RATE_LIMITED` if the caller has used up that quota
+   * @throws `LIMIT_REACHED` if the bucket keeps too many rules
    */
-  invalidate(name: string, filter: InvalidateFilter, caller = ''): Promise<number> {
+  invalidate(name: string, filter: InvalidateFilter): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'metadata', 'delete the keys with clear');
-    const request = { bucket: bucket.name, filter, caller, hasLeader: bucket.policy.usesConsensus };
-    return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(request));
+    return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(bucket, filter));
   }
 
   /**
-   * Call this before clearing a range, and call the result afterwards. It deletes the older writes that are
-   * still in transit. Returns `undefined` if the policy has no such writes, or lets them win.
+   * Call this before clearing a range, and call the result afterwards. It deletes the earlier writes that have not
+   * arrived yet. Returns `undefined` if the policy has no such writes, or no deletes.
    */
-  prepareClearRule(name: string, range: RuleFilter, caller: string): (() => Promise<unknown>) | undefined {
+  prepareClearRule(name: string, range: RuleFilter): (() => Promise<void>) | undefined {
     const bucket = this.#engine.bucket(name);
-    if (!bucket.policy.hasAmendments) return undefined;
-    return this.#invalidations.prepareRule(caller, bucket.name, range);
+    return bucket.policy.erase && this.#invalidations.prepareRule(bucket, range);
   }
 
   /** Returns the number of values that `invalidate` would delete at this peer. */
@@ -487,17 +483,15 @@ export class KvService implements Reads, EngineListener {
 
   onChanges(list: ChangeList): void {
     this.#reads.recordChanges(list);
-    this.#invalidations.recordChanges(list);
     this.#snapshots.recordChanges(list);
   }
 
   onCollect(list: ChangeList): void {
     this.#reads.recordCollected(list);
-    this.#invalidations.recordChanges(list);
   }
 
   onDelivery(delivery: Delivery): void {
-    if ('rule' in delivery) this.#invalidations.adoptRule(delivery.bucket, delivery.rule);
+    if ('rules' in delivery) void this.#invalidations.applyRules(delivery);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

@@ -64,17 +64,15 @@ function parseInvalidateFilter(
 /**
  * Validates the options of `invalidate` and runs it.
  *
- * @param caller the client's `callerId`, used to enforce its quota of invalidation rules
  * @returns the number of matching values at this peer
  */
 export function runInvalidate(
   services: Pick<Services, 'kv'>,
   bucket: string,
   options: OptionalFields<InvalidateFilter> & BulkDeleteOptions,
-  caller?: string,
 ): Promise<number> {
   const filter = parseInvalidateFilter(options);
   return options.dryRun === true
     ? services.kv.countMatches(bucket, filter)
-    : services.kv.invalidate(bucket, filter, caller);
+    : services.kv.invalidate(bucket, filter);
 }

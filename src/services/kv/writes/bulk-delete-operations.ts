@@ -19,10 +19,10 @@ export const BULK_DELETE_OPERATIONS: readonly Operation[] = [
       http: { method: 'DELETE', path: '/keys' },
       route: routeClear,
       uses: ['kv'],
-      handler: async ({ services, signal, auth }, _args, options) => {
+      handler: async ({ services, signal }, _args, options) => {
         const bucket = getBucket(options);
         const range = parseRange(options);
-        const count = await clearRange(services.kv, bucket, range, { ...options, signal }, auth.callerId);
+        const count = await clearRange(services.kv, bucket, range, { ...options, signal });
         return { value: { count } };
       },
     }),
@@ -39,8 +39,8 @@ export const BULK_DELETE_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/invalidate' },
     route: routeCount,
     uses: ['kv'],
-    handler: async ({ services, auth }, _args, options) => ({
-      value: { count: await runInvalidate(services, getBucket(options), options, auth.callerId) },
+    handler: async ({ services }, _args, options) => ({
+      value: { count: await runInvalidate(services, getBucket(options), options) },
     }),
   }),
 ];

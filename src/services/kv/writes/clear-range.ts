@@ -15,7 +15,6 @@ const KEYS_PER_COMMIT = 1000;
  * Deletes all keys of a range, in as few commits as possible. Keys that are written meanwhile may survive.
  *
  * @param options `signal` stops the operation after the current commit
- * @param callerId the caller whose quota of invalidation rules the call uses
  * @returns the number of deleted keys; in a dry run, the number of keys in the range
  * @throws `ARGUMENT_INVALID` for a missing or empty selector without `all`; the errors of `write`, in which
  *   case `details.deletedKeys` counts the keys that are already deleted
@@ -25,7 +24,6 @@ export async function clearRange(
   bucket: string,
   range: IndexRange,
   options: BulkDeleteOptions & AbortOption,
-  callerId = '',
 ): Promise<number> {
   const { prefix, from, to } = range;
   const { dryRun = false, signal } = options;
@@ -37,7 +35,7 @@ export async function clearRange(
     count += results.filter(({ found }) => found).length;
     return results;
   };
-  const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);
+  const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range);
   let after = range.after;
   try {
     do {

@@ -72,7 +72,7 @@ export class LoadLeases {
     const stamp = stampToText(this.#engine.peekStamp());
     const forgotten = bucket.removals.forgotten.dots.count();
     const lease = `${this.#readClock()}.${stamp}.${forgotten}.${parseStoredName(bucket.name).id}`;
-    return isClockFrozen ? `${lease}.${this.#invalidations.readRevision()}` : lease;
+    return isClockFrozen ? `${lease}.${this.#invalidations.readRevision(bucket)}` : lease;
   }
 
   /** Returns whether the clock has moved. The fake clock of an application's test does not. */
@@ -103,7 +103,7 @@ export class LoadLeases {
     // Under `fww`, nothing removes a value.
     if (!bucket.policy.hasAmendments) return ifAbsent;
     // With an unchanged revision, every known invalidation preceded the load.
-    const isUnchanged = revision !== undefined && revision === this.#invalidations.readRevision();
+    const isUnchanged = revision !== undefined && revision === this.#invalidations.readRevision(bucket);
     const { key, tags = [] } = op;
     if (!isUnchanged && this.#isInvalidatedSince(bucket, key, tags, Number(time))) {
       throw createLeaseError(op.key);
@@ -115,8 +115,8 @@ export class LoadLeases {
     return this.#invalidations.readClock();
   }
 
-  #isInvalidatedSince({ name }: BucketState, key: string, tags: readonly string[], time: number): boolean {
-    return this.#invalidations.mayBeInvalidatedSince(name, key, tags, time);
+  #isInvalidatedSince(bucket: BucketState, key: string, tags: readonly string[], time: number): boolean {
+    return this.#invalidations.mayBeInvalidatedSince(bucket, key, tags, time);
   }
 
   /** A placeholder is an expired value. No read shows it, but every kind of delete removes it. */

@@ -1,7 +1,7 @@
 /** An invalidation reaches an older write in transit, whatever becomes of the invalidating peer. */
 import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import type { Database, Peer } from '../../../../src/index.ts';
+import type { Database } from '../../../../src/index.ts';
 import { readTableSize, waitForValue, withFixture } from '../../ephemeral/fixture.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
@@ -75,38 +75,4 @@ test(
       return keys.join() === 'fresh';
     });
   }),
-);
-
-test(
-  'a holder enforces a rule that does not fit in its memory',
-  withFixture(async (fixture) => {
-    const writer = await fixture.openPeer();
-    await writeStaleValue(writer);
-    const holder = await fixture.openPeer();
-    // Long patterns are expensive, so few of them use up a share.
-    const toPattern = (id: number): string => `x*${id}`.padEnd(1000, 'x');
-    let count = 0;
-    const flood = async (db: Database): Promise<void> => {
-      for (;;) await db.invalidate({ pattern: toPattern(count++) });
-    };
-    const copyRules = async (from: Peer, to: Peer): Promise<void> => {
-      await from.addPeer(to.url);
-      await eventually('the rules arrive', async () => (await from.checkSync()).inSync);
-      await from.close();
-    };
-    for (const peer of [holder, writer]) {
-      const flooder = await fixture.openPeer();
-      await expect(flood(peer)).rejects.toMatchObject({ code: 'RATE_LIMITED' });
-      await expect(flood(flooder)).rejects.toMatchObject({ code: 'RATE_LIMITED' });
-      await copyRules(flooder, peer);
-    }
-
-    const honest = await fixture.openPeer();
-    await honest.invalidate({ tag: 't', pattern: 's'.padEnd(1020, '*') });
-    await copyRules(honest, holder);
-    // The writer has no room either, so only an unindexed rule can delete its value.
-    await holder.addPeer(writer.url);
-    await waitForValue(writer, 'stale', undefined);
-  }),
-  60_000,
 );

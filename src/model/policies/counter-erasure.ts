@@ -1,0 +1,59 @@
+/*
+ * A total includes all earlier increments of its writer. A writer that is cut off therefore notes its earlier totals,
+ * so that an erasure which it has missed removes only the increments before it. See "Erasure" in
+ * docs/internals/replication.md.
+ */
+import type { Cell } from '../cell.ts';
+import { type Entry, sealEntry } from '../entry.ts';
+import { buildMeta, type EarlierTotal, MAX_EARLIER_TOTALS } from '../entry-metadata.ts';
+import { createStamp, type Stamp, stampMillis } from '../timestamp.ts';
+import { hasValue } from '../ttl.ts';
+import { prepareTombstone, readDeletedTotals, subtractDeleted } from './counter-deletes.ts';
+import { formatTotal, readTotal, ZERO } from './counter-total.ts';
+import type { WriteContent } from './policy.ts';
+
+/** Returns the earlier totals of the write that follows `previous`, whose total is `total`. */
+export function extendHistory(previous: Entry, total: number): EarlierTotal[] {
+  const latest: EarlierTotal = [stampMillis(previous.stamp), previous.seq, total];
+  const history = [...(previous.meta?.earlierTotals ?? []), latest];
+  if (history.length > MAX_EARLIER_TOTALS) history.splice(findShortestLived(history), 1);
+  return history;
+}
+
+/** Returns the index of the total that was replaced soonest. It is the least likely one to precede an erasure. */
+function findShortestLived(history: readonly EarlierTotal[]): number {
+  const times = history.map(([time]) => time);
+  const lifetimes = times.slice(1).map((time, i) => time - (times[i] as number));
+  return lifetimes.indexOf(Math.min(...lifetimes));
+}
+
+export function getOldestStamp({ meta, stamp }: Entry): Stamp {
+  const oldest = meta?.earlierTotals?.[0];
+  return oldest ? createStamp(oldest[0]) : stamp;
+}
+
+/** Implements `erase`. A total that continues an erased one becomes a survivor of the tombstone. */
+export function eraseTotals(cell: Cell, selected: Cell, before: Stamp): WriteContent | undefined {
+  const erased = selected.flatMap((entry) =>
+    entry.stamp < before ? entry : (findErasedPart(cell, entry, before) ?? []),
+  );
+  if (erased.length === 0) return undefined;
+  // The new tombstone may supersede the earlier ones, so it takes over their rows.
+  const tombstones = cell.filter((entry) => !hasValue(entry) && entry.stamp < before);
+  return prepareTombstone(cell, [...tombstones, ...erased]);
+}
+
+/** Rebuilds the last total of a writer that precedes a timestamp, unless readers already subtract it. */
+function findErasedPart(cell: Cell, entry: Entry, before: Stamp): Entry | undefined {
+  const { key, writerId, meta } = entry;
+  const earlier = meta?.earlierTotals?.findLast(
+    ([time, seq]) => createStamp(time) < before && seq < entry.seq,
+  );
+  if (!earlier) return undefined;
+  const [time, seq, total] = earlier;
+  const { offsets } = subtractDeleted(entry, readTotal(entry), readDeletedTotals(cell));
+  const isSubtracted = offsets?.some((offset) => offset.writerId === writerId && offset.seq >= seq);
+  if (isSubtracted) return undefined;
+  const value = formatTotal({ ...ZERO, total });
+  return sealEntry({ key, writerId, seq, stamp: createStamp(time), value, meta: buildMeta(meta?.expiresAt) });
+}

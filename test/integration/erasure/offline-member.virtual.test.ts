@@ -1,0 +1,198 @@
+/** `clear` and `invalidate` reach the earlier writes of a member that was offline. */
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+import { Fixture, readTableSize } from '../ephemeral/fixture.ts';
+
+useVirtualTime();
+
+/** Longer than any rule of 0.1.0 lasted. */
+const OUTAGE_MS = 65_000;
+const BUCKETS = {
+  default: { policy: 'lww' },
+  points: { policy: 'counter' },
+  cards: { policy: 'set' },
+  notes: { policy: 'siblings' },
+} as const;
+
+let fixture: Fixture;
+beforeEach(() => {
+  fixture = new Fixture();
+});
+afterEach(() => fixture.close());
+
+const open = (name: string, peers: readonly Peer[] = [], config: Partial<ConfigInput> = {}): Promise<Peer> =>
+  fixture.openPeer({
+    name,
+    dataDir: join(fixture.folder, name),
+    buckets: BUCKETS,
+    labels: { site: name },
+    peers: peers.map(({ url }) => url),
+    ...config,
+  });
+
+/** Lets the clock advance, so that the next call is later than the last one. */
+const tick = (): Promise<void> => sleep(10);
+const listKeys = (db: Database, bucket = 'default'): Promise<string[]> => db.keys({ bucket }).toArray();
+
+const waitForMembers = (peer: Peer, count: number): Promise<unknown> =>
+  eventually('the members are known', async () => (await readTableSize(peer, 'members')) === count);
+
+const waitForNoRules = (peer: Peer): Promise<unknown> =>
+  eventually(
+    'the rules are collected',
+    async () => (await readTableSize(peer, 'invalidation_entries')) === 0,
+    {
+      withinMs: 25_000,
+      everyMs: 1_000,
+    },
+  );
+
+async function openPair() {
+  const office = await open('office');
+  const { peer: shop, proxy } = await fixture.openBehindProxy(office, {
+    name: 'shop',
+    labels: { site: 'shop' },
+    dataDir: join(fixture.folder, 'shop'),
+    buckets: BUCKETS,
+  });
+  await waitForMembers(office, 2);
+  await waitForMembers(shop, 2);
+  const cut = async (): Promise<void> => {
+    await shop.removePeer(`127.0.0.1:${proxy.port}`);
+    await eventually('the link closes', async () => (await readTableSize(shop, 'links')) === 0);
+  };
+  const heal = async (target = office): Promise<void> => {
+    await shop.addPeer(target.url);
+    await shop.whenSynced();
+    await target.whenSynced();
+  };
+  return { office, shop, proxy, cut, heal };
+}
+
+test('the office never shows an erased write, and keeps the later ones', async () => {
+  const { office, shop, cut, heal } = await openPair();
+  await cut();
+  await shop.set('order/1', 'early', { tags: ['zoe'] });
+  await shop.set('order/2', 'other', { tags: ['max'] });
+  await shop.set('zoe/address', 'early');
+  await shop.set('zoe/renewed', 'early');
+  await tick();
+  await office.invalidate({ tag: 'zoe' });
+  await office.clear({ prefix: 'zoe/' });
+  await tick();
+  await shop.touch('zoe/renewed', { ttlMs: 3_600_000 });
+  await shop.set('order/3', 'later', { tags: ['zoe'] });
+  await shop.set('zoe/phone', 'later');
+  const seen: unknown[] = [];
+  const watching = (async () => {
+    for await (const { key, value } of office.watch()) {
+      if (key === 'end') return;
+      seen.push(value);
+    }
+  })();
+  await sleep(OUTAGE_MS);
+  await heal();
+  await office.set('end', 1);
+  await watching;
+  expect(seen.toSorted()).toEqual(['later', 'later', 'other']);
+  for (const peer of [office, shop]) {
+    await waitForNoRules(peer);
+    expect(await listKeys(peer)).toEqual(['end', 'order/2', 'order/3', 'zoe/phone']);
+  }
+});
+
+test('clear removes the earlier increments, members and siblings, also after a restart', async () => {
+  const { office, shop, cut, heal } = await openPair();
+  const write = async (by: number, text: string): Promise<void> => {
+    await shop.incr('zoe', by, { bucket: 'points' });
+    await shop.sadd('zoe', text, { bucket: 'cards' });
+    await shop.set(`zoe/${text}`, text, { bucket: 'notes' });
+    await tick();
+  };
+  await write(100, 'shared');
+  await cut();
+  await write(8, 'early');
+  await shop.incr('zoe/unused', 5, { bucket: 'points' });
+  await shop.incr('max', 7, { bucket: 'points' });
+  await tick();
+  for (const bucket of ['points', 'cards', 'notes']) await office.clear({ bucket, prefix: 'zoe' });
+  await office.incr('zoe', 20, { bucket: 'points' });
+  await tick();
+  await write(3, 'later');
+  await office.close();
+  await sleep(OUTAGE_MS);
+  const restarted = await open('office');
+  await heal(restarted);
+  for (const peer of [restarted, shop, restarted]) {
+    expect(await listKeys(peer, 'points')).toEqual(['max', 'zoe']);
+    expect(await peer.get('zoe', { bucket: 'points' })).toBe(23);
+    expect(await peer.get('zoe', { bucket: 'cards' })).toEqual(['later']);
+    expect(await listKeys(peer, 'notes')).toEqual(['zoe/later']);
+    await waitForNoRules(peer);
+  }
+  expect(await shop.incr('zoe', 1, { bucket: 'points' })).toMatchObject({ value: 24 });
+});
+
+test('a peer that has joined since passes the rule on after its author is gone', async () => {
+  const { office, shop, cut, heal } = await openPair();
+  await cut();
+  await shop.set('order', 1, { tags: ['zoe'] });
+  await tick();
+  await office.invalidate({ tag: 'zoe' });
+  await sleep(OUTAGE_MS);
+  const newcomer = await open('newcomer', [office]);
+  await newcomer.whenSynced();
+  await office.close();
+  await heal(newcomer);
+  expect(await listKeys(newcomer)).toEqual([]);
+  expect(await listKeys(shop)).toEqual([]);
+});
+
+test('a holder applies a rule to the writes that its author has not received', async () => {
+  const { office, shop, proxy } = await openPair();
+  // A peer pushes its writes to a bucket only after it has heard from a neighbour.
+  for (const bucket of ['default', 'cards']) await office.clear({ bucket, prefix: 'none' });
+  await office.whenSynced();
+  proxy.hold('towards');
+  await shop.set('order', 1, { tags: ['zoe'], acks: 1 });
+  await shop.sadd('zoe', 'card', { bucket: 'cards', acks: 1 });
+  await shop.sadd('zz', 'card', { bucket: 'cards', acks: 1 });
+  await tick();
+  expect(await office.invalidate({ tag: 'zoe', acks: 1 })).toBe(0);
+  expect(await office.clear({ bucket: 'cards', from: 'z', to: 'zz', acks: 1 })).toBe(0);
+  await eventuallyPasses('the shop has erased them', async () => {
+    expect(await listKeys(shop)).toEqual([]);
+    expect(await listKeys(shop, 'cards')).toEqual(['zz']);
+  });
+});
+
+test('the rules of a sharded bucket move with it', async () => {
+  const { office, shop, cut, heal } = await openPair();
+  const successor = await open('successor', [office]);
+  const bucket = 'orders';
+  await office.createBucket(bucket, { shards: 2, replicas: 2, on: ['site=office', 'site=shop'] });
+  const waitForCopies = ({ id }: Peer, at: Peer): Promise<unknown> =>
+    eventually('the copies serve', async () => {
+      const { placement } = await at.showBucket(bucket);
+      return placement.every(({ holders }) =>
+        holders.some((holder) => holder.id === id && holder.state === 'serving'),
+      );
+    });
+  await waitForCopies(shop, shop);
+  await cut();
+  const keys = ['zoe/1', 'zoe/2', 'zoe/3', 'zoe/4', 'max'];
+  for (const key of keys) await shop.set(key, 1, { bucket });
+  await tick();
+  await office.clear({ bucket, prefix: 'zoe/' });
+  await sleep(OUTAGE_MS);
+  await office.updateBucket(bucket, { on: ['site=successor', 'site=shop'] });
+  await waitForCopies(successor, successor);
+  await office.close();
+  await heal(successor);
+  expect(await listKeys(successor, bucket)).toEqual(['max']);
+  expect(await listKeys(shop, bucket)).toEqual(['max']);
+});
