@@ -128,9 +128,10 @@ function buildRecreationMeta(cell: Cell, put: PutOp, recreates: Version, writer:
 
 function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent | undefined {
   if (!current || !hasValue(current)) return undefined;
-  const { tags, owner } = current.meta ?? {};
+  const { tags, owner, follows } = current.meta ?? {};
   const amends = toVersionRef(getVersion(current));
-  const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends };
+  const isPatched = follows !== undefined && !owner;
+  const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends, ...(isPatched && { follows }) };
   const renewsBatch = current.batch !== undefined || current.meta?.renewsBatch;
   return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };
 }
