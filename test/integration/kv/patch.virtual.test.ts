@@ -15,6 +15,7 @@ useVirtualTime();
 const VALUE_BYTES = 2048;
 const buckets = {
   lww: { policy: 'lww' },
+  record: { policy: 'record' },
   sharded: { policy: 'lww', shards: 2, replicas: 2 },
   leader: { policy: 'leader', voters: 3 },
   second: { policy: 'leader', voters: 3 },
@@ -53,7 +54,7 @@ function send(method: string, path: string, body?: string, type = 'application/j
   return fetch(peer.url + path, { method, headers: { 'content-type': type }, ...(body && { body }) });
 }
 
-describe.each(['lww', 'sharded', 'leader'])('in the bucket %s, a patch', (bucket) => {
+describe.each(['record', 'lww', 'sharded', 'leader'])('in the bucket %s, a patch', (bucket) => {
   const options = { bucket };
 
   test('keeps the other fields, the TTL and the tags, and stores null', async () => {
@@ -93,14 +94,6 @@ describe.each(['lww', 'sharded', 'leader'])('in the bucket %s, a patch', (bucket
       expect(await peer.has(key, options)).toBe(false);
     }
   });
-
-  test.each([[[1]], ['text'], [null], [4], [new Uint8Array(2)]])(
-    'refuses the stored value %p',
-    async (value) => {
-      await peer.set('other', value, options);
-      await expectCode(client.patch('other', { a: 1 }, options), 'VALUE_INVALID');
-    },
-  );
 
   test('changes nothing after bad input', async () => {
     const { version } = await peer.set('kept', { text: 'x'.repeat(VALUE_BYTES - 50) }, options);
@@ -187,6 +180,16 @@ describe.each(['lww', 'sharded', 'leader'])('in the bucket %s, a patch', (bucket
       expect(await ranges.get('ordered')).toEqual(value);
     });
   });
+});
+
+describe.each(['lww', 'leader'])('in the bucket %s, which stores any value, a patch', (bucket) => {
+  test.each([[[1]], ['text'], [null], [4], [new Uint8Array(2)]])(
+    'refuses the stored value %p',
+    async (value) => {
+      await peer.set('other', value, { bucket });
+      await expectCode(client.patch('other', { a: 1 }, { bucket }), 'VALUE_INVALID');
+    },
+  );
 });
 
 test.each(['fww', 'counter', 'set', 'siblings'])('the policy %s refuses a patch by name', async (bucket) => {
