@@ -39,8 +39,8 @@ export function prepareErasure(
   erasure: Erasure,
   writer: WriterState,
 ): WriteContent | undefined {
-  const { incoming, before } = erasure;
+  const { incoming } = erasure;
   const cell = (incoming && policy.admit(stored, incoming)) ?? stored;
   const selected = selectErased(policy, cell, erasure);
-  return selected.length > 0 ? policy.erase?.(cell, selected, before, writer) : undefined;
+  return selected.length > 0 ? policy.erase?.(cell, selected, erasure, writer) : undefined;
 }

@@ -3,9 +3,9 @@ import { lowerBound } from '../base/collections.ts';
 import { type Cell, getCellKey, hasPermanent, isPermanent, findByDot, without } from '../cell.ts';
 import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.ts';
 import { atMost, highest, subtract } from '../base/intervals.ts';
-import type { PutOp, WriteContext } from '../write-op.ts';
+import type { Erasure, PutOp, WriteContext } from '../write-op.ts';
 import type { WriteContent, WriterState } from './policy.ts';
-import { maxStamp, type Stamp, STAMP_ZERO } from '../timestamp.ts';
+import { maxStamp, STAMP_ZERO } from '../timestamp.ts';
 import { VersionVector } from '../vector/version-vector.ts';
 import { greatestStamp, resolveContext } from './client-causal-context.ts';
 
@@ -117,7 +117,7 @@ export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector)
 export function eraseCausally(
   cell: Cell,
   selected: Cell,
-  _before: Stamp,
+  _erasure: Erasure,
   { vector }: WriterState,
 ): WriteContent {
   return replaceEntries(cell, selected, { key: getCellKey(cell), value: null }, vector);

@@ -8,6 +8,7 @@ import { type Entry, sealEntry } from '../entry.ts';
 import { buildMeta, type EarlierTotal, MAX_EARLIER_TOTALS } from '../entry-metadata.ts';
 import { createStamp, type Stamp, stampMillis } from '../timestamp.ts';
 import { hasValue } from '../ttl.ts';
+import type { Erasure } from '../write-op.ts';
 import { prepareTombstone, readDeletedTotals, subtractDeleted } from './counter-deletes.ts';
 import { formatTotal, readTotal, ZERO } from './counter-total.ts';
 import type { WriteContent } from './policy.ts';
@@ -33,7 +34,7 @@ export function getOldestStamp({ meta, stamp }: Entry): Stamp {
 }
 
 /** Implements `erase`. A total that continues an erased one becomes a survivor of the tombstone. */
-export function eraseTotals(cell: Cell, selected: Cell, before: Stamp): WriteContent | undefined {
+export function eraseTotals(cell: Cell, selected: Cell, { before }: Erasure): WriteContent | undefined {
   const erased = selected.flatMap((entry) =>
     entry.stamp < before ? entry : (findErasedPart(cell, entry, before) ?? []),
   );

@@ -2,7 +2,7 @@ import type { WriterId } from '../base/ids.ts';
 import type { Cell } from '../cell.ts';
 import type { Entry, UnsealedEntry } from '../entry.ts';
 import type { EntryMeta } from '../entry-metadata.ts';
-import type { LocalOp, PutOp } from '../write-op.ts';
+import type { Erasure, LocalOp, PutOp } from '../write-op.ts';
 import type { Stamp } from '../timestamp.ts';
 import type { VersionVector } from '../vector/version-vector.ts';
 import { RumeurError } from '../base/errors.ts';
@@ -120,13 +120,13 @@ export interface Policy extends PolicyCapabilities {
    */
   prepare(cell: Cell, op: LocalOp, writer: WriterState, visible?: Cell): WriteContent | undefined;
   /**
-   * Returns the tombstone that erases what precedes `before` in the `selected` entries, and keeps the rest of the
+   * Returns the tombstone that erases what precedes the rule in the `selected` entries, and keeps the rest of the
    * cell. It returns `undefined` if that is already erased. Without it, `clear` and `invalidate` leave no rule.
    */
   readonly erase?: (
     cell: Cell,
     selected: Cell,
-    before: Stamp,
+    erasure: Erasure,
     writer: WriterState,
   ) => WriteContent | undefined;
   /**
@@ -167,8 +167,8 @@ export interface RecordContext {
   readonly stamp: Stamp;
   /** How long a peer may stay away before it is evicted, in milliseconds. */
   readonly retentionMs: number;
-  /** Returns a timestamp that no collected write of the key exceeds. */
-  findCollectedUpTo(key: string): Stamp;
+  /** Returns a timestamp that no collected or erased write of the key exceeds. */
+  findRemovedUpTo(key: string): Stamp;
 }
 
 /** The content of a write, before its version and timestamp are assigned. */

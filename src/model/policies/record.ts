@@ -1,7 +1,7 @@
 import { RumeurError } from '../base/errors.ts';
 import type { WriterId } from '../base/ids.ts';
 import { MAX_VALUE_BYTES, measureValueBytes } from '../base/stored-value.ts';
-import type { Cell } from '../cell.ts';
+import { type Cell, getCellKey } from '../cell.ts';
 import { compareWrites, type Entry } from '../entry.ts';
 import { isInternalRecordKey } from '../idempotency-record-keys.ts';
 import { checkPatchedSize } from '../patch.ts';
@@ -32,7 +32,15 @@ import {
   toStoredRecord,
 } from './record-codec.ts';
 import { deleteState, includesState, mergeStates, NO_RECORD, type RecordState } from './record-state.ts';
-import { findTimeAfter, maxTime, NEVER, type RecordTime, toLatestTime, toRecordTime } from './record-time.ts';
+import {
+  findTimeAfter,
+  maxTime,
+  NEVER,
+  type RecordTime,
+  toLatestTime,
+  toRecordTime,
+  toStamp,
+} from './record-time.ts';
 import {
   forgetOldRemovals,
   MIN_KEPT_REMOVALS,
@@ -69,14 +77,20 @@ export const record: Policy = {
   superseder: 'newer',
   resolve: resolveRecord,
   admit: createAdmit(supersedes),
-  findMergeOp: ([first, second]) => second && toCreationInvalidation((first as Entry).key, STAMP_ZERO),
+  findMergeOp: (cell) => (cell.length > 1 ? toCreationInvalidation(getCellKey(cell), STAMP_ZERO) : undefined),
+
+  getRuleStamp,
 
   prepare(cell, op, writer, visible = resolveRecord(cell).filter(hasValue)) {
     if (isInternalRecordKey(op.key)) return lww.prepare(cell, op, writer);
-    const context = writer.records as RecordContext;
-    const now = toRecordTime(context.stamp, writer.writerId);
-    const content = prepareOp({ key: op.key, cell, exists: visible.length > 0, now, context }, op);
-    return content && { value: content.value, meta: content.meta, above: findLowerBound(cell, writer) };
+    const write = startWrite(op.key, cell, visible.length > 0, writer);
+    return finishWrite(prepareOp(write, op), cell, writer);
+  },
+
+  erase(cell, selected, { before, tag }, writer) {
+    if (tag !== undefined && !hasEarlierTag(mergeCell(cell), tag, before)) return undefined;
+    const write = startWrite(getCellKey(cell), cell, true, writer);
+    return finishWrite(deleteCreatedUpTo(write, findLastCreation(selected)), cell, writer);
   },
 
   // The times in the value decide every conflict, so the write keeps them.
@@ -94,8 +108,35 @@ export function isCreatedUpTo({ value }: Entry, stamp: Stamp): boolean {
   return createdAt !== undefined && createdAt <= toLatestTime(stamp);
 }
 
-/** Other peers may still hold a tombstone that this peer has collected, and the write must supersede it. */
-const findLowerBound = (cell: Cell, { droppedUpTo }: WriterState): Stamp => cell.at(-1)?.stamp ?? droppedUpTo;
+function getRuleStamp(entry: Entry, isByTag: boolean): Stamp {
+  const time = isByTag ? parseRecord(entry)?.tagsTime : readCreationTime(entry.value);
+  return time ? toStamp(time) : entry.stamp;
+}
+
+/** A late change repeats the tags that its writer knew, and another write may have replaced them. */
+function hasEarlierTag({ content }: RecordState, tag: string, before: Stamp): boolean {
+  if (!content?.tags.text) return false;
+  const tags = JSON.parse(content.tags.text) as string[];
+  return tags.includes(tag) && toStamp(content.tags.time) < before;
+}
+
+const findLastCreation = (entries: Cell): RecordTime =>
+  entries.map(({ value }) => readCreationTime(value) ?? NEVER).reduce(maxTime, NEVER);
+
+function startWrite(key: string, cell: Cell, exists: boolean, writer: WriterState): RecordWrite {
+  const context = writer.records as RecordContext;
+  return { key, cell, exists, now: toRecordTime(context.stamp, writer.writerId), context };
+}
+
+function finishWrite(
+  content: WriteContent | undefined,
+  cell: Cell,
+  writer: WriterState,
+): WriteContent | undefined {
+  // Other peers may still hold a tombstone that this peer has collected, and the write must supersede it.
+  const above = cell.at(-1)?.stamp ?? writer.droppedUpTo;
+  return content && { value: content.value, meta: content.meta, above };
+}
 
 function supersedes(later: Entry, earlier: Entry): boolean {
   // A delta sends the newest writes first, so only this order lets a write arrive before those that it supersedes.
@@ -127,9 +168,9 @@ function prepareSet(write: RecordWrite, op: PutOp, value: string): WriteContent 
 /** A new record deletes its predecessor, of which other peers may still hold or send changes. */
 function readStateToSet({ key, cell, exists, context }: RecordWrite): RecordState {
   if (exists) return mergeCell(cell);
-  if (cell.length > 0) return deleteState(mergeCell(cell), NEVER);
-  const collectedUpTo = context.findCollectedUpTo(key);
-  return collectedUpTo === STAMP_ZERO ? NO_RECORD : deleteState(NO_RECORD, toLatestTime(collectedUpTo));
+  const state = cell.length > 0 ? mergeCell(cell) : NO_RECORD;
+  const removedUpTo = context.findRemovedUpTo(key);
+  return deleteState(state, removedUpTo === STAMP_ZERO ? NEVER : toLatestTime(removedUpTo));
 }
 
 /** It leaves a tombstone even if the key is absent, because an older write may still be in transit. */
@@ -155,9 +196,19 @@ function preparePatch(write: RecordWrite, op: PatchOp): WriteContent {
   return encode(write, after);
 }
 
-function prepareInvalidation(write: RecordWrite, { invalidates }: InvalidateOp): WriteContent | undefined {
+function prepareInvalidation(
+  write: RecordWrite,
+  { invalidates: { stamp } }: InvalidateOp,
+): WriteContent | undefined {
+  if (stamp === STAMP_ZERO) return deleteCreatedUpTo(write, NEVER);
+  // The time of a creation exceeds its timestamp if the same batch has deleted the key.
+  const lastCreation = findLastCreation(write.cell.filter((entry) => entry.stamp <= stamp));
+  return deleteCreatedUpTo(write, maxTime(toLatestTime(stamp), lastCreation));
+}
+
+/** Also merges the remaining records. */
+function deleteCreatedUpTo(write: RecordWrite, time: RecordTime): WriteContent | undefined {
   const states = write.cell.flatMap((entry) => readState(entry) ?? []);
-  const time = invalidates.stamp === STAMP_ZERO ? NEVER : toLatestTime(invalidates.stamp);
   const isNew = states.every(({ deletedAt }) => deletedAt < time);
   if (!isNew && write.cell.length <= 1) return undefined;
   const state = mergeStates([...states, deleteState(NO_RECORD, time)]);

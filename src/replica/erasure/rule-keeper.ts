@@ -145,6 +145,8 @@ export class RuleKeeper implements Component {
     this.#buckets.set(bucket, hasWork ? turn.now + APPLY_DELAY_MS : Infinity);
     // Only a serving copy can be read and written.
     if (!hasWork || bucket.copy !== 'serving') return;
+    // A delta sends a rule before an older write that removes its tag from a record. The delete would win against that.
+    if (bucket.policy.mergesFields && bucket.activeSync) return;
     const batch =
       rules.batch ?? rules.startBatch(RULES_PER_BATCH, (source) => readRules(turn, bucket, source));
     turn.deliver({ bucket: bucket.name, rules: batch.rules });

@@ -6,7 +6,14 @@ import type { Entry } from '../../model/entry.ts';
 import type { RecordContext } from '../../model/policies/policy.ts';
 import { isCreatedUpTo, toCreationInvalidation } from '../../model/policies/record.ts';
 import { MAX_REMOVALS, type Removal } from '../../model/removal.ts';
-import { nextStamp, STAMP_ZERO, type Stamp } from '../../model/timestamp.ts';
+import {
+  createStamp,
+  MAX_COUNTER,
+  maxStamp,
+  nextStamp,
+  STAMP_ZERO,
+  type Stamp,
+} from '../../model/timestamp.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
@@ -42,8 +49,17 @@ function findLatestRemoval(history: RemovalHistory, key: string): Removal | unde
 export const createRecordContext = (core: ReplicaCore, turn: Turn, bucket: BucketState): RecordContext => ({
   stamp: nextStamp(core.clock.last, turn.wall),
   retentionMs: core.options.evictAfterMs,
-  findCollectedUpTo: (key) => findCollectedUpTo(bucket, key),
+  findRemovedUpTo(key) {
+    // A stored entry has the time of each delete that concerns it.
+    const collectedUpTo = turn.get(bucket, key).length > 0 ? STAMP_ZERO : findCollectedUpTo(bucket, key);
+    return maxStamp(collectedUpTo, findErasedUpTo(bucket, key));
+  },
 });
+
+function findErasedUpTo({ rules }: BucketState, key: string): Stamp {
+  const rule = rules.index.findByKey(key, 0);
+  return rule ? createStamp(rule.before - 1, MAX_COUNTER) : STAMP_ZERO;
+}
 
 function findCollectedUpTo({ removals, droppedUpTo }: BucketState, key: string): Stamp {
   const removal = findLatestRemoval(removals, key);

@@ -310,7 +310,9 @@ export class LocalWriter {
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
     if (content && !isSystemBucket(bucket.name)) this.#checkMemory(op, content, cell);
-    const causes = findCauses(op, visible, this.#core.writerId, turn.wall);
+    const causes = bucket.policy.mergesFields
+      ? findRecordCauses(op, cell, turn.wall)
+      : findCauses(op, visible, this.#core.writerId, turn.wall);
     if (content && causes) content = { ...content, meta: { ...content.meta, causes } };
     return { cell, found, content };
   }
@@ -554,6 +556,12 @@ function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined
     if (greatest === undefined || above > greatest) greatest = above;
   }
   return greatest;
+}
+
+/** A write of a record repeats the fields of the entries that it replaces, so it inherits their causes. */
+function findRecordCauses(op: LocalOp, cell: Cell, now: number): readonly Cause[] | undefined {
+  const inherited = cell.map(({ meta }) => meta?.causes).filter((causes) => causes !== undefined);
+  return inherited.length > 0 ? mergeCauses([op.causes, ...inherited], now) : op.causes;
 }
 
 /** A renewal or a patch inherits the causes of the visible values, and an increment those of this writer's total. */

@@ -93,8 +93,9 @@ export class RecordMerger implements Component {
     queue.delete(key);
     const op = bucket.policy.findMergeOp?.(turn.get(bucket, key));
     if (!op) return;
-    // A running repair may be about to purge these entries, and their merge would be a new write.
-    const mustWait = bucket.activeSync !== undefined;
+    // A repair or a rule may be about to remove some of these entries, which their merge would keep.
+    const { activeSync, rules } = bucket;
+    const mustWait = activeSync !== undefined || rules.hasPending || rules.batch !== undefined;
     // The key stays queued unless the write succeeds.
     if (mustWait && queue === own) own.set(key, turn.now + AUTHOR_DELAY_MS);
     else others.set(key, turn.now + this.#getOtherDelay());

@@ -17,7 +17,13 @@ type BucketConfig = NonNullable<ConfigInput['buckets']>[string];
 const FIRST_RACKS = ['a', 'a', 'a', 'b'];
 /** Unequal delays let a reply overtake a write. Every round trip stays below that of a far peer. */
 const DELAYS_MS = [0, 1, 3, 6];
-const GOSSIP_KINDS = { lww: 'value', fww: 'first value', counter: 'counter', set: 'set' } as const;
+const GOSSIP_KINDS = {
+  lww: 'value',
+  fww: 'first value',
+  counter: 'counter',
+  set: 'set',
+  record: 'object',
+} as const;
 const LAYOUTS = { plain: {}, placed: { on: ['rack=a'] }, sharded: { shards: 3, replicas: 2 } };
 
 const BUCKETS: Record<string, BucketConfig> = {};

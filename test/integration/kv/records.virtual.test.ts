@@ -112,6 +112,38 @@ test('a delete wins against a later change, and no value that lost stays in a fi
   expect(findInFiles(fixture.folder, 'secret')).toEqual([]);
 });
 
+test('clear and invalidate erase what the shop created earlier, with its later changes, and nothing else', async () => {
+  const { office, shop, apart } = await openSites();
+  const tags = ['zoe'];
+  await office.set('untagged', { n: 1 }, { tags });
+  await apart(async () => {
+    await office.set('untagged', { n: 1 });
+    await shop.set('order', { n: 1 }, { tags });
+    await shop.set('tagged later', { n: 1 });
+    await shop.set('zoe/address', { old: 1 });
+    await sleep(10);
+    await office.invalidate({ tag: 'zoe' });
+    await office.clear({ prefix: 'zoe/' });
+    await office.set('zoe/address', { fresh: 1 });
+    await sleep(10);
+    await shop.set('tagged later', { n: 1 }, { tags });
+    for (const key of ['order', 'untagged', 'zoe/address']) await shop.patch(key, { late: 1 });
+  });
+  // The shop applies the rules to its stored records a second after their arrival.
+  await eventuallyPasses('the shop has erased the order', async () =>
+    expect(await shop.has('order')).toBe(false),
+  );
+  await sleep(3000);
+  for (const db of [office, shop]) {
+    const entries = await db.entries().toArray();
+    expect(entries.map(({ key, value }) => [key, value])).toEqual([
+      ['tagged later', { n: 1 }],
+      ['untagged', { n: 1, late: 1 }],
+      ['zoe/address', { fresh: 1 }],
+    ]);
+  }
+});
+
 test('a merge that exceeds the value limit or breaks a schema stays whole, and a patch repairs it', async () => {
   const { office, shop, apart } = await openSites();
   const text = 'x'.repeat(VALUE_BYTES - 100);
@@ -170,6 +202,11 @@ describe('at one peer', () => {
       { key: 'b', value: { n: 2 } },
       { key: 'b', value: { n: 1 }, ttlMs: 1000 },
     ]);
+    await peer.batch([
+      { key: 'd', deleted: true },
+      { key: 'd', value: {} },
+    ]);
+    expect(await peer.invalidate({ prefix: 'd' })).toBe(1);
     await peer.atomic().patch('a', { m: 1 }).set('c', { n: 3 }).commit();
     expect(await peer.get('b')).toEqual({ n: 1 });
     await peer.close();

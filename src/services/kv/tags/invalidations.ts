@@ -245,9 +245,10 @@ export class Invalidations {
   #select(bucket: BucketName, keys: readonly string[], filter: InvalidateFilter): Entry[] {
     const view = this.#store.view(bucket);
     const selects = buildSelector(filter);
+    const { policy } = this.#store.engine.bucket(bucket);
     const selected: Entry[] = [];
     for (const key of keys) {
-      const cell = view.get(bucket, key);
+      const cell = policy.resolve(view.get(bucket, key));
       const [current] = cell;
       if (!current || !isDeletable(current)) continue;
       if (selects(key, getTags(cell))) selected.push(current);

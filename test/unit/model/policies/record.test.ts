@@ -43,7 +43,7 @@ class Site {
   write(op: LocalOp, elapsedMs = 1): Entry {
     now += elapsedMs;
     const stamp = nextStamp(this.#clock, now);
-    const records = { stamp, retentionMs: RETENTION_MS, findCollectedUpTo: () => STAMP_ZERO };
+    const records = { stamp, retentionMs: RETENTION_MS, findRemovedUpTo: () => STAMP_ZERO };
     const writerId = this.#writerId;
     const writer = { writerId, firstSeq: 1, vector: new VersionVector(), droppedUpTo: STAMP_ZERO, records };
     const content = record.prepare(this.cell, op, writer, this.visible);
