@@ -54,6 +54,8 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const names = getNamesById(clusterStatus);
   const hasZones = clusterStatus.peers.some(({ zone }) => zone);
   const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
+  const hasMembers = clusterStatus.peers.some(({ completeUpTo }) => completeUpTo !== undefined);
+  const timeColumn = (cell: string): string[] => (hasMembers ? [cell] : []);
   const formatLinks = (links: readonly LinkSummary[]): string => {
     const neighbours = links.map(({ peer }) => names.get(peer) ?? peer);
     return neighbours.sort().join(' ');
@@ -69,7 +71,7 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     ...zoneColumn(peer.zone ?? '-'),
     peer.url ?? '-',
     peer.note ?? describeSoundPeer(clusterStatus),
-    formatCompleteUpTo(peer.completeUpTo),
+    ...timeColumn(formatCompleteUpTo(peer.completeUpTo)),
     peer.status ? formatLinks(peer.status.links) : '-',
   ]);
   let report = '';
@@ -78,7 +80,7 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     report += `${label}${formatName(sentence)}\n`;
     if (hint !== undefined) report += `  ${formatName(hint)}\n`;
   }
-  const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'complete up to', 'links'];
+  const head = ['name', ...zoneColumn('zone'), 'url', 'state', ...timeColumn('complete up to'), 'links'];
   const omitted = peers.length - shown.length;
   const footer =
     omitted > 0

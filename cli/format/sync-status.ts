@@ -55,6 +55,8 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
   if (peers.length + unreachedSeeds.length === 0) return '';
   const hasZones = peers.some(({ zone }) => zone);
   const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
+  const hasMembers = peers.some(({ completeUpTo }) => completeUpTo !== undefined);
+  const timeColumn = (cell: string): string[] => (hasMembers ? [cell] : []);
   const rows: TableCell[][] = peers.map((peer) => [
     peer.url ?? '-',
     peer.name ?? '-',
@@ -62,7 +64,7 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
     peer.id,
     formatPeerState(peer.state),
     ...formatLagCells(peer),
-    formatCompleteUpTo(peer.completeUpTo),
+    ...timeColumn(formatCompleteUpTo(peer.completeUpTo)),
   ]);
   const seeds: TableCell[][] = unreachedSeeds.map(({ url, state }) => [
     url,
@@ -72,7 +74,7 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
     formatPeerState(state),
     '',
     '',
-    '',
+    ...timeColumn(''),
   ]);
   const head = [
     'peer',
@@ -82,7 +84,7 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
     'state',
     'missing here',
     'missing there',
-    'complete up to',
+    ...timeColumn('complete up to'),
   ];
   return formatTable(head, [...rows, ...seeds]).trimEnd();
 }
@@ -92,8 +94,8 @@ const hasLagReport = ({ traffic, asOf }: PeerSync): boolean => traffic !== undef
 
 function formatLagCells(peer: PeerSync): [missingHere: string, missingThere: string] {
   if (!hasLagReport(peer)) return ['', ''];
-  // A peer that is cut off may go on writing.
-  const isOpenEnded = peer.asOf !== undefined && peer.behind === 0;
+  // A member that is cut off may go on writing.
+  const isOpenEnded = peer.completeUpTo !== undefined && peer.asOf !== undefined && peer.behind === 0;
   return [isOpenEnded ? 'unknown' : formatWrites(peer.behind), formatMissingThere(peer)];
 }
 

@@ -5,6 +5,7 @@ import type {
   BucketIdentity,
   BucketWarning,
 } from '../../contract/schemas/buckets.ts';
+import { OFFLINE_HINT } from '../../model/base/absent-peer-hints.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { createConflictError } from '../../model/placement/conflict-error.ts';
@@ -38,7 +39,12 @@ export function describeBucket(
   }
   const unavailable = placement.find(({ holders }) => !holders.some(isAvailable));
   if (unavailable) {
-    const error = createUnavailableError(bucket.uniqueName, unavailable.shard, unavailable.holders);
+    const error = createUnavailableError(
+      bucket.uniqueName,
+      unavailable.shard,
+      unavailable.holders,
+      engine.inspector.isOffline,
+    );
     warnings.push(toWarning('unavailable', error));
   }
   return {
@@ -105,6 +111,7 @@ export function createUnavailableError(
   bucket: string,
   shard: number | null,
   holders: readonly BucketHolder[],
+  isOffline = false,
 ): RumeurError {
   const subject = formatShard(bucket, shard);
   const states = holders.map(({ id, name, state }) => `${name ?? id} (${state})`);
@@ -112,8 +119,11 @@ export function createUnavailableError(
     states.length === 0
       ? 'this peer knows no holder. Retry'
       : `its holders are: ${states.join(', ')}. Retry, or start or connect a holder`;
+  const recovery = `If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\`, which starts empty copies`;
+  // An offline peer cannot know whether the copies are lost.
+  const mayBeLost = !isOffline || holders.length === 0;
   return new RumeurError('BUCKET_UNAVAILABLE', `this peer reaches no complete copy of ${subject}`, {
-    hint: `${advice}. If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\`, which starts empty copies`,
+    hint: mayBeLost ? `${advice}. ${recovery}` : `its holders are: ${states.join(', ')}; ${OFFLINE_HINT}`,
     details: { bucket, shard, holders: holders.map(({ id, name }) => ({ id, name })) },
   });
 }

@@ -44,8 +44,8 @@ export function* findPlacementWarnings(
     const holders = details.placement[shard]?.holders ?? [];
     return holders.some(({ id, reachable }) => id !== peerId && reachable);
   };
-  // With discovery, a peer dials the other holders by itself.
-  if (!config.gossip.discovery && storedNames.some(isIsolated)) {
+  // With discovery, a peer dials the other holders by itself. An offline peer needs its network, and no new address.
+  if (!config.gossip.discovery && !inspector.isOffline && storedNames.some(isIsolated)) {
     yield {
       code: 'isolated',
       message: `${config.name} has no link to another holder of bucket '${uniqueName}'`,

@@ -99,7 +99,11 @@ test('reports a wrong clock, a mismatched policy and a stopped peer', async () =
   const b = await open('b', [a]);
   await open('c', [a], {}, () => Date.now() + 300_000);
   await expectHeadline(b, /^The clock of c is 5 min ahead$/);
-  const d = await open('d', [a], { buckets: { default: { policy: 'fww' } } });
+  const d = await open('d', [a], {
+    storage: 'disk',
+    dataDir: fixture.createFolder(),
+    buckets: { default: { policy: 'fww' } },
+  });
   await expectHeadline(b, /^d has a different policy for the bucket default$/);
   await a.addPeer(d.url);
   await eventually('the address is stored', async () =>

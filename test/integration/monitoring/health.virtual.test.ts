@@ -143,7 +143,9 @@ test('a bucket without a leader does not fail the readiness probe', async () => 
   await eventually('writes would fail', async () =>
     (await fetchText(one, '/readyz?writes')).startsWith('503'),
   );
-  expect(await fetchText(one, '/readyz')).toMatch(/^200 [^]*\[!\]writes would fail: NOT_LEADER.*bring back/);
+  expect(await fetchText(one, '/readyz')).toMatch(
+    /^200 [^]*\[!\]writes would fail: NOT_LEADER.*cannot reach node2 or node3/,
+  );
 });
 
 test.each(['off', 'required'] as const)(

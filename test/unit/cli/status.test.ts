@@ -61,7 +61,7 @@ describe('status summary line', () => {
     [
       'the only seed was never reached',
       { inSync: false, unreachedSeeds: [{ url: 'http://x', state: 'down' }] },
-      'not in sync, none of 1 known peer connected',
+      'offline, none of 1 known peer connected',
     ],
     [
       'one of two peers was never reached',
@@ -115,10 +115,14 @@ describe('status of other peers', () => {
     expect(text).toContain(`\nhttp://p, bucket default: ${writes} missing there; ${age}\n`);
   });
 
-  test('only counts the live peers to which no direct link is needed', () => {
-    const alive = ['q', 'r'].map((name) => createPeer(name, { state: 'alive' }));
+  test('lists the members without a link, each with its time', () => {
+    const alive = ['q', 'r'].map((name) =>
+      createPeer(name, { state: 'alive', completeUpTo: name === 'q' ? 1_999 : null }),
+    );
     const text = render({ peers: [createPeer('p', { traffic }), ...alive] });
-    expect(text).toContain('\nhttp://p p P connected - -\nand 2 live peers without a link');
+    expect(text).toContain(
+      '\nhttp://p p P connected - - -\nhttp://q q Q alive 1970-01-01T00:00:01Z\nhttp://r r R alive unknown\n',
+    );
   });
 
   test('shows the writes that an unresponsive peer may be missing', () => {

@@ -317,7 +317,7 @@ test('offers to heal links and start peers only in a demo', () => {
 test('status --cluster lists only the queried peer and the peers with a problem in a large cluster', () => {
   const text = formatClusterStatus(down(50)(cluster(100)));
   expect(text.match(/^peer\d+(?= {2})/gm)).toEqual(['peer1', 'peer50']);
-  expect(text).toContain('and 98 more, all in sync');
+  expect(text).toContain('and 98 more, all up');
 });
 
 const atPeer3 = (fields: Partial<PeerSummary>): Change => changeSummaries((_, n) => (n === 3 ? fields : {}));

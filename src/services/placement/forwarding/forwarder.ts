@@ -107,7 +107,8 @@ export class Forwarder {
         const route = this.#routes.get(stored);
         if (route) route.isRefused = true;
       },
-      createUnavailableError: () => createUnavailableError(name, shard, listHolders(engine, stored)),
+      createUnavailableError: () =>
+        createUnavailableError(name, shard, listHolders(engine, stored), engine.inspector.isOffline),
       onIdle,
     };
     return new CallQueue(source, ready);

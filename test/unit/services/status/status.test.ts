@@ -18,7 +18,7 @@ function getSyncState({ replica }: TestReplica): { inSync: boolean | undefined; 
   const { core } = replica;
   const links = activeLinks(core);
   const hasStopped = false;
-  const statuses = buildBucketStatuses(replica, links, hasStopped, core.view);
+  const statuses = buildBucketStatuses(replica, { links, hasStopped, unreachable: [] }, core.view);
   const lacking = listPeerLags(core, links, replica).map(({ ahead }) => ahead);
   return { inSync: statuses[BUCKET]?.inSync, lacking };
 }
@@ -260,7 +260,10 @@ test('ignores the outdated vector of an on-demand link when it decides whether a
   const link = core.links.get(peer.x) as Link;
   peer.write(['k', 'v']);
   peer.receive(peer.x, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] });
-  const isInSync = () => buildBucketStatuses(peer.replica, [link], false, core.view)[BUCKET]?.inSync;
+  const isInSync = () =>
+    buildBucketStatuses(peer.replica, { links: [link], hasStopped: false, unreachable: [] }, core.view)[
+      BUCKET
+    ]?.inSync;
   expect(isInSync()).toBe(false);
   link.isOnDemand = true;
   expect(isInSync()).toBe(true);
