@@ -83,6 +83,8 @@ export class PlanExecutor {
         return { key, value, ...buildValueExpiry(action.n) };
       }
       case 'patch':
+        // A peer may have another policy for the bucket, and the checks of amendments know no patch under `lww`.
+        if (peer.getPolicyName(name) !== 'record') return undefined;
         return { key, patch: listFieldChanges(action.n), maxBytes: Infinity };
       case 'delete':
         return { key, value: null };
