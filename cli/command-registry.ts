@@ -44,7 +44,7 @@ export const COMMANDS = {
   touch: {
     group: 'keys',
     aliases: [],
-    summary: 'sets a new TTL on a value; without --ttl, removes its expiry',
+    summary: 'sets a new TTL on a value; --ttl never removes its expiry',
     shortSummary: 'sets or removes the TTL of a value',
     load: () => import('./commands/touch.ts'),
   },

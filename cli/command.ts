@@ -140,11 +140,15 @@ export function parseConditionOptions(context: CommandContext): { ifVersion?: st
   return ifVersion === undefined ? {} : { ifVersion };
 }
 
-export const TTL_FLAG = ['--ttl <time>', 'time to live: 30s, 10m, 2h, 7d (default: no expiry)'] as const;
+export const TTL_FLAG = [
+  '--ttl <time>',
+  'time to live: 30s, 10m, 2h, 7d or never (default: that of the bucket, else never)',
+] as const;
 
-/** Parses `--ttl`, or another duration option, into `ttlMs`. @throws RumeurError `ARGUMENT_INVALID` */
-export function parseTtlOption(context: CommandContext, name = 'ttl'): { ttlMs?: number } {
-  const ttlMs = parseDurationOption(context, name);
+/** Parses `--ttl` into `ttlMs`. @throws RumeurError `ARGUMENT_INVALID` */
+export function parseTtlOption(context: CommandContext): { ttlMs?: number | 'never' } {
+  if (context.options['ttl'] === 'never') return { ttlMs: 'never' };
+  const ttlMs = parseDurationOption(context, 'ttl');
   return ttlMs === undefined ? {} : { ttlMs };
 }
 

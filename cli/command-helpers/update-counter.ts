@@ -11,7 +11,7 @@ import { printResult } from '../output.ts';
 
 export const COUNTER_TTL = [
   '--ttl <time>',
-  'time to live of a new counter: 30s, 10m, 2h, 7d; an existing counter keeps its expiry (default: never)',
+  'time to live of a new counter: 30s, 10m, 2h, 7d or never; an existing counter keeps its expiry (default: that of the bucket, else never)',
 ] as const;
 
 export const BOUND_FLAGS = [

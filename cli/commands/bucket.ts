@@ -2,7 +2,13 @@ import { POLICIES } from '../../src/model/policies/policy.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
 import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
-import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.ts';
+import {
+  type CommandContext,
+  type CommandModule,
+  getArgument,
+  parseTtlOption,
+  usageError,
+} from '../command.ts';
 import { EXIT } from '../exit-codes.ts';
 import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.ts';
 import { printResult, printDiagnostic } from '../output.ts';
@@ -12,9 +18,9 @@ import { printResult, printDiagnostic } from '../output.ts';
  * refusal.
  */
 const OPTIONS = new Map([
-  ['create', ['policy', 'on', 'shards', 'replicas', 'voters', 'forward']],
+  ['create', ['policy', 'on', 'shards', 'replicas', 'ttl', 'voters', 'forward']],
   ['show', []],
-  ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'recover', 'force']],
+  ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'ttl', 'recover', 'force']],
   ['delete', ['acceptDataLoss', 'force']],
 ]);
 const ALL_OPTIONS = [...new Set([...OPTIONS.values()].flat())];
@@ -42,6 +48,10 @@ export const command: CommandModule = {
       ['--everywhere', 'update: remove all selectors'],
       ['--shards <count>', 'create: spread the keys over 1 to 256 shards; not for a leader bucket'],
       ['--replicas <count>', 'create, update: how many peers hold each shard (default: 2)'],
+      [
+        '--ttl <time>',
+        'create, update: the TTL of the later writes that name none, such as 90d; never removes it',
+      ],
       ['--voters <count>', 'create: the number of voters of a leader bucket (default: 3)'],
       ['--no-forward', 'create: followers of a leader bucket reject writes instead of forwarding them'],
       ['--recover', 'update: start an empty copy of a bucket or shard whose holders were all evicted'],
@@ -60,6 +70,7 @@ export const command: CommandModule = {
       'config1 bucket create visits --policy counter',
       'config1 bucket create orders-lyon --on shop=lyon --on role=hq',
       'config1 bucket create events --shards 16 --replicas 2',
+      'config1 bucket create sessions --ttl 12h',
       'config1 bucket show events',
       'config1 bucket update events --replicas 3',
       'config1 bucket delete visits --accept-data-loss',
@@ -92,7 +103,8 @@ const isAction = (word: string): word is 'create' | 'show' | 'update' | 'delete'
  * Rejects the options of other actions. If `delete --on shop=lyon` ignored `--on`, it would delete every
  * copy.
  */
-function parseOptions({ options }: CommandContext, action: string): Record<string, unknown> {
+function parseOptions(context: CommandContext, action: string): Record<string, unknown> {
+  const { options } = context;
   const allowed = OPTIONS.get(action) ?? [];
   const specified = ALL_OPTIONS.filter((name) => {
     // The parser sets `forward` to true unless `--no-forward` is specified.
@@ -110,7 +122,10 @@ function parseOptions({ options }: CommandContext, action: string): Record<strin
     const isDigits = /^\d{1,9}$/.test(String(value));
     return isDigits ? Number(value) : value;
   };
-  return Object.fromEntries(specified.map((name) => [name, parse(name, options[name])]));
+  const settings = specified
+    .filter((name) => name !== 'ttl')
+    .map((name) => [name, parse(name, options[name])] as const);
+  return { ...Object.fromEntries(settings), ...parseTtlOption(context) };
 }
 
 async function deleteBucket(

@@ -5,7 +5,7 @@ import {
   type CommandModule,
   getTextOption,
   parseInteger,
-  parseTtlOption,
+  parseDurationOption,
   usageError,
 } from '../command.ts';
 import { formatValidity } from '../format/security.ts';
@@ -64,7 +64,7 @@ export const command: CommandModule = {
 
 async function create(context: CommandContext): Promise<void> {
   const { cliSession } = context;
-  const { ttlMs } = parseTtlOption(context, 'expires');
+  const ttlMs = parseDurationOption(context, 'expires');
   const usesText = getTextOption(context, 'uses');
   const uses =
     usesText === undefined ? undefined : parseInteger('invite', '--uses', usesText, 1, MAX_INVITATION_USES);

@@ -7,7 +7,7 @@ import {
   type CommandContext,
   type CommandModule,
   getTextOption,
-  parseTtlOption,
+  parseDurationOption,
   usageError,
 } from '../command.ts';
 import { printDiagnostic, printResult } from '../output.ts';
@@ -65,7 +65,7 @@ async function create(context: CommandContext, name: string): Promise<void> {
   const { cliSession, options } = context;
   const tokenOptions = {
     grants: options['grant'] as string[] | undefined,
-    ...parseTtlOption(context, 'expires'),
+    ttlMs: parseDurationOption(context, 'expires'),
   };
   const out = getTextOption(context, 'out');
   const client = await cliSession.connect();

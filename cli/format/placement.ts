@@ -1,4 +1,4 @@
-import { formatList } from '../../src/reporting/format.ts';
+import { formatDuration, formatList } from '../../src/reporting/format.ts';
 import {
   describePlacement,
   describeProgress,
@@ -40,12 +40,13 @@ export function formatPlacementLines({ placement = {} }: Status): string[] {
 }
 
 export function formatBucketDetails(details: BucketDetails): string {
-  const { name, policy, createdAt, revision, shards, conflicts } = details;
+  const { name, policy, createdAt, revision, shards, ttlMs, conflicts } = details;
   const origin = (at: number | null): string =>
     at === null ? 'declared in config files' : `created ${new Date(at).toISOString()}`;
   const lines = [
     `${colors.bold(name)}  ${toQualifiedName(details)}`,
     formatName(`policy ${policy}, ${describePlacement(details)}`),
+    ...(ttlMs === undefined ? [] : [`default TTL ${formatDuration(ttlMs)}`]),
     revision > 1 ? `${origin(createdAt)}, revision ${revision}` : origin(createdAt),
     ...conflicts.map(
       (other) =>

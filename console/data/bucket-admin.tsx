@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BucketDetails, BucketHolder } from '../../src/contract/schemas/buckets.ts';
+import { SECOND_MS } from '../../src/model/base/time-units.ts';
 import { POLICIES } from '../../src/model/policies/policy.ts';
 import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
 import type { ConsoleClient } from '../base/client.ts';
@@ -13,6 +14,7 @@ import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts'
 import { href, type PageProps } from '../base/route.ts';
 import { Hint } from '../base/hint.tsx';
 import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { hasMetadata } from './key-state.ts';
 import { Form, VERBATIM } from './form.tsx';
 import { REFRESH_INTERVAL_MS } from './route-state.ts';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.ts';
@@ -42,6 +44,25 @@ const SelectorsField = ({ on = [] }: { readonly on?: readonly string[] }): VNode
   </label>
 );
 
+const TtlField = ({ ttlMs }: Pick<BucketDetails, 'ttlMs'>): VNode => (
+  <label>
+    Default TTL in seconds
+    <input
+      name="ttl"
+      type="number"
+      min={0.001}
+      step="any"
+      placeholder="none"
+      defaultValue={ttlMs && ttlMs / SECOND_MS}
+    />
+    <small>It applies to the later writes that name no TTL.</small>
+  </label>
+);
+
+const canExpire = (policy: string): boolean => hasMetadata(policy) || policy === 'counter';
+
+const parseTtl = ({ ttl }: Fields): number | 'never' => (ttl ? Math.round(SECOND_MS * Number(ttl)) : 'never');
+
 const PolicyField = (): VNode => (
   <fieldset class="choices policies">
     <legend>Policy</legend>
@@ -64,6 +85,7 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
       await client.call('createBucket', [name], {
         policy: policy as BucketPolicy,
         ...parsePlacement(fields),
+        ...(fields['ttl'] && { ttlMs: parseTtl(fields) }),
       });
       location.assign(href(['data', name], { view: 'placement' }));
     });
@@ -83,6 +105,7 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
         Replicas of each shard
         <input name="replicas" type="number" min={1} placeholder="2" />
       </label>
+      <TtlField />
       <small>
         The policy and the number of shards cannot be changed later. The peers choose the voters of a leader
         bucket.
@@ -122,8 +145,11 @@ export function BucketPlacement({
       {details.shards !== null && (
         <Shards details={details} sizes={clusterStatus.placement?.[bucket]?.shardSizes ?? []} />
       )}
+      {canExpire(details.policy) && (
+        <UpdateTtl key={`${details.id} ${details.ttlMs}`} client={client} details={details} />
+      )}
       {details.revision === 0 ? (
-        <small>Config files declare this bucket. To change or remove it, edit them.</small>
+        <small>Config files declare this bucket. To move or remove it, edit them.</small>
       ) : (
         <>
           <UpdateBucket key={`${details.id} ${details.revision}`} client={client} details={details} />
@@ -226,6 +252,21 @@ function UpdateBucket({ client, details }: Props): VNode {
       )}
       <button class="btn" disabled={isBusy}>
         Update placement
+      </button>
+      <ErrorMessage error={error} />
+    </Form>
+  );
+}
+
+function UpdateTtl({ client, details }: Props): VNode {
+  const { run, isBusy, error } = useAction();
+  const update = (fields: Fields): void =>
+    run(() => client.call('updateBucket', [toQualifiedName(details)], { ttlMs: parseTtl(fields) }));
+  return (
+    <Form class="bucket-admin" onSend={update}>
+      <TtlField {...details} />
+      <button class="btn" disabled={isBusy}>
+        Update default TTL
       </button>
       <ErrorMessage error={error} />
     </Form>

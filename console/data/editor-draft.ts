@@ -3,7 +3,14 @@ import { RumeurError } from '../../src/model/base/errors.ts';
 import { compactJson } from '../../src/model/base/json-text.ts';
 import { indentJson, mergeJsonLists, toPlainText } from './json-format.ts';
 import type { DataRouteState } from './route-state.ts';
-import { buildWriteCondition, type KeyState, fetchFullValue, fetchTags, type KeyWrite } from './key-state.ts';
+import {
+  buildWriteCondition,
+  type KeyState,
+  fetchFullValue,
+  fetchTags,
+  hasMetadata,
+  type KeyWrite,
+} from './key-state.ts';
 
 /** The value to write. */
 export interface DraftContent {
@@ -68,6 +75,10 @@ export function getTtlMs({ seconds, keyState }: EditorDraft): number | undefined
   return expiresAt === undefined ? undefined : Math.max(1, expiresAt - Date.now());
 }
 
+/** Without a TTL, only a new key takes the default of its bucket. */
+export const staysPermanent = ({ keyState }: EditorDraft): boolean =>
+  keyState.values.length > 0 && hasMetadata(keyState.policy);
+
 function toJson(content: DraftContent): string {
   if (describeKind(content) === 'text') return JSON.stringify(content.text);
   if (isJson(content.text)) return compactJson(content.text);
@@ -83,7 +94,7 @@ export async function save(routeState: DataRouteState, draft: EditorDraft): Prom
   const tags = await fetchTags(routeState, keyState);
   await routeState.client.call('set', [routeState.name, value], {
     ...buildWriteCondition(keyState),
-    ttlMs: getTtlMs(draft),
+    ttlMs: getTtlMs(draft) ?? (staysPermanent(draft) ? 'never' : undefined),
     ...(tags && { tags }),
   });
 }

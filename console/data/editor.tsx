@@ -10,6 +10,7 @@ import {
   describeKind,
   save,
   getTtlMs,
+  staysPermanent,
 } from './editor-draft.ts';
 import { Form, VERBATIM } from './form.tsx';
 import {
@@ -193,7 +194,7 @@ function MetadataFields({
           <input
             type="number"
             min="1"
-            placeholder="none"
+            placeholder={staysPermanent(draft) ? 'none' : 'default'}
             value={seconds}
             onFocus={() => setFrozen(seconds)}
             onBlur={() => setFrozen(undefined)}

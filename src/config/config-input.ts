@@ -107,6 +107,8 @@ export interface ConfigInput {
             readonly shards?: number | undefined;
             /** Sharded buckets only. The number of peers that hold each shard. Default: 2. */
             readonly replicas?: number | undefined;
+            /** The TTL of the writes that name none, in milliseconds. Not for the policies fww, siblings and set. The first peer with this field sets it for the whole cluster. Afterwards, use `bucket update`. Default: no expiry. */
+            readonly ttlMs?: number | undefined;
             /** Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. With a number, the first that many permanent peers by name bootstrap the bucket, and the leader fills vacant places. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total. */
             readonly voters?: readonly (string | number)[] | number | undefined;
             /** Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true. */

@@ -2,6 +2,7 @@ import type * as z from 'zod';
 import { isSameAddress } from '../model/base/address-checks.ts';
 import { parsePeerUrl } from '../model/base/addresses.ts';
 import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.ts';
+import { isConnectorsBucket } from '../model/placement/stored-names.ts';
 import type { PolicyName } from '../model/policies/policy.ts';
 import type { ConfigInput } from './config-input.ts';
 import { parseDnsEntry } from './dns-peers.ts';
@@ -89,6 +90,7 @@ export function parseConfig(
     ? [
         ...findLeaderProblems(checked.data),
         ...findConsistencyProblems(checked.data),
+        ...findTtlProblems(checked.data),
         ...findSecurityProblems(checked.data),
       ]
     : toProblems(checked.error.issues, configSchema);
@@ -200,6 +202,20 @@ function findLeaderProblems({
         path: ['buckets', name, 'voters'],
         text: `found ${formatValue(duplicate)} twice, expected each voter once`,
       });
+    }
+  }
+  return problems;
+}
+
+function findTtlProblems({ buckets }: Fields): ConfigProblem[] {
+  const problems: ConfigProblem[] = [];
+  for (const [name, { policy = DEFAULT_POLICY, ttlMs }] of Object.entries(buckets)) {
+    if (ttlMs === undefined) continue;
+    const path = ['buckets', name, 'ttlMs'];
+    if (isConnectorsBucket(name)) {
+      problems.push({ path, text: `found ${ttlMs}, but the connectors need the keys of this bucket` });
+    } else if (!getPolicy(policy).canExpire) {
+      problems.push({ path, text: `found ${ttlMs}, but values do not expire under the policy "${policy}"` });
     }
   }
   return problems;

@@ -19,7 +19,7 @@ import { MAX_SHARDS } from '../model/placement/stored-names.ts';
 import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.ts';
 import { callerLimits, securityFields } from './security-schema.ts';
 import { MAX_PORT } from '../model/base/addresses.ts';
-import { DAY_MS, HOUR_MS } from '../model/base/time-units.ts';
+import { DAY_MS, HOUR_MS, MAX_TTL_MS } from '../model/base/time-units.ts';
 import { COPY_ANSWERS } from '../model/copy-answers.ts';
 
 const STORAGES = ['disk', 'memory'] as const;
@@ -97,6 +97,11 @@ const bucket = section(
       1,
       MAX_REPLICAS,
       'Sharded buckets only. The number of peers that hold each shard. Default: 2.',
+    ).optional(),
+    ttlMs: integerField(
+      1,
+      MAX_TTL_MS,
+      'The TTL of the writes that name none, in milliseconds. Not for the policies fww, siblings and set. The first peer with this field sets it for the whole cluster. Afterwards, use `bucket update`. Default: no expiry.',
     ).optional(),
     voters: z
       .union(

@@ -200,8 +200,8 @@ export interface KeyValueStore extends KeyReader {
    */
   take<T = Json>(key: string, options?: BucketOption): Promise<AfterJson<T> | undefined>;
   /**
-   * Renews the TTL of a value, or removes the TTL if `ttlMs` is omitted. `found` reports whether the key had
-   * a value. The renewal applies only to the version that this peer currently stores. A concurrent write,
+   * Renews the TTL of a value. Without `ttlMs`, it gets the bucket's default TTL, or else none. `found` reports
+   * whether the key had a value. The renewal applies only to the version that this peer currently stores. A concurrent write,
    * delete or invalidation at another peer overrides the renewal.
    * @throws the errors of `set`
    */

@@ -7,8 +7,7 @@ export const MAX_PAGE_ROWS = 10_000;
  * requested.
  */
 export const MAX_PAGE_BYTES = 8 * 2 ** 20;
-/** The maximum TTL: ten years. */
-export const MAX_TTL_MS = 10 * 365 * 86_400_000;
+export { MAX_TTL_MS } from '../model/base/time-units.ts';
 /**
  * The maximum number of items in a list argument, such as a batch. Processing a list of this size blocks the
  * event loop for a few milliseconds.

@@ -7,7 +7,7 @@ import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
 import { type ValueLimits } from './json-validation.ts';
 import { describeType } from '../plumbing/describe-type.ts';
 import type { RawOption, ValueCodec } from './value-codec.ts';
-import { MAX_LIST } from './limits.ts';
+import { MAX_LIST, MAX_TTL_MS } from './limits.ts';
 import { isLongInteger, stringifyExactly } from './long-integer.ts';
 import { didYouMean, quote } from '../plumbing/did-you-mean.ts';
 import { isRecord } from '../model/base/is-json.ts';
@@ -92,6 +92,12 @@ export const flagOption = (
 
 export const integerOption = (description: string, min: number, max: number): Option<number> =>
   defineOption(description, () => z.int().min(min).max(max));
+
+export const ttlOption = (description: string): Option<number | 'never'> =>
+  defineOption(description, () => z.union([z.int().min(1).max(MAX_TTL_MS), z.enum(['never'])]));
+
+/** The option `ttlMs` of a lock, an invitation or a token. */
+export const VALIDITY_OPTION = integerOption('the validity period in milliseconds', 1, MAX_TTL_MS);
 
 /**
  * A string of 1 to `max` UTF-16 code units. The refinement is needed because Zod's `max` counts code points.

@@ -8,6 +8,7 @@ import { describeType } from '../plumbing/describe-type.ts';
 import { AttachedValue, checkValueBytes } from './attached-value.ts';
 import { type StoredValue, toValueText } from '../model/base/stored-value.ts';
 import type { RawOption } from './value-codec.ts';
+import { NO_TTL } from '../model/base/time-units.ts';
 import { MAX_LIST, MAX_TTL_MS } from './limits.ts';
 import { type Options, pickOptions } from './shared-options.ts';
 import { type Argument, checkOption, defineArgument, type ParseContext } from './parameter-builders.ts';
@@ -93,8 +94,13 @@ export const CHANGES: Argument<PutOp[]> = {
       if (isDelete) return { key: KEY.parse(key, context, options), value: null };
       return toPut(key, value, context, options);
     }),
-  format: (ops) => ops.map((op) => (op.value === null ? { ...op, value: undefined, deleted: true } : op)),
+  format: (ops) => ops.map(formatChange),
 };
+
+function formatChange(op: PutOp & Pick<ParsedOpOptions, 'ttlMs'>): object {
+  const change = op.ttlMs === NO_TTL ? { ...op, ttlMs: 'never' } : op;
+  return op.value === null ? { ...change, value: undefined, deleted: true } : change;
+}
 
 export const SET_MEMBER: Argument<string> = {
   name: 'member',
@@ -203,7 +209,7 @@ const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) =
 const parseChangeList = <T extends object>(
   input: unknown,
   parseOp: (key: unknown, value: unknown) => T,
-): (T & Pick<OpOptions, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
+): (T & Pick<ParsedOpOptions, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
   parseItems(input, 'changes', 'change', (change) => {
     const expected = '{ key, value } or { key, deleted: true }';
     if (typeof change !== 'object' || change === null) {
@@ -261,7 +267,10 @@ export function withIdempotencyKey<T extends object>(
   return ops.map((op, i) => (i === 0 ? { ...op, idempotencyKey } : op));
 }
 
-type ParsedOpOptions = Omit<OpOptions, 'context'> & { readonly context?: WriteContext };
+type ParsedOpOptions = Omit<OpOptions, 'context' | 'ttlMs'> & {
+  readonly context?: WriteContext;
+  readonly ttlMs?: number;
+};
 
 /**
  * Parses the options of a write, and omits those that are not set.
@@ -275,7 +284,7 @@ export function parseWriteOptions(opOptions: OptionalFields<OpOptions>): ParsedO
   if (idempotencyKey !== undefined) parsed.idempotencyKey = idempotencyKey;
   if (tags !== undefined) parsed.tags = tags;
   if (context !== undefined) parsed.context = contextFromText(context);
-  if (ttlMs !== undefined) parsed.ttlMs = ttlMs;
+  if (ttlMs !== undefined) parsed.ttlMs = ttlMs === 'never' ? NO_TTL : ttlMs;
   if (expiresAt !== undefined) parsed.expiresAt = expiresAt;
   return Object.assign(parsed, parseCondition(opOptions));
 }
@@ -285,10 +294,10 @@ export function parseWriteOptions(opOptions: OptionalFields<OpOptions>): ParsedO
  * @throws `ARGUMENT_INVALID` if both options are given, or if `expiresAt` is more than `MAX_TTL_MS` from now
  */
 export function resolveExpiry(
-  { ttlMs, expiresAt }: OptionalFields<Pick<OpOptions, 'ttlMs' | 'expiresAt'>>,
+  { ttlMs, expiresAt }: OptionalFields<Pick<ParsedOpOptions, 'ttlMs' | 'expiresAt'>>,
   now: number,
 ): number | undefined {
-  if (expiresAt === undefined) return ttlMs === undefined ? undefined : now + ttlMs;
+  if (expiresAt === undefined) return ttlMs === undefined || ttlMs === NO_TTL ? undefined : now + ttlMs;
   if (ttlMs !== undefined) throw invalidArgument('give either a TTL or expiresAt, not both');
   if (expiresAt > now + MAX_TTL_MS) throw invalidArgument('expiresAt must be at most ten years from now');
   return expiresAt;

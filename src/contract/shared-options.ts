@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
 import { MAX_ACKS } from '../model/base/acks.ts';
-import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS, MAX_TIMER_MS } from './limits.ts';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TIMER_MS } from './limits.ts';
 import {
   boundedString,
   defineOption,
@@ -10,6 +10,7 @@ import {
   type InferOptions,
   integerOption,
   textOption,
+  ttlOption,
 } from './parameter-builders.ts';
 
 /** The maximum length of a lease, a grant, an idempotency key or a tag. */
@@ -53,10 +54,8 @@ export const OPTIONS = {
     'the result of the operation `lease`. Write only if the key is absent, and has not been deleted or invalidated since',
     () => boundedString(MAX_TEXT_LENGTH),
   ),
-  ttlMs: integerOption(
-    'the TTL of a value in milliseconds; default: no expiry. A counter expires this long after its first increment. For a lock, an invitation or a token, this is the validity period',
-    1,
-    MAX_TTL_MS,
+  ttlMs: ttlOption(
+    'the TTL of a value in milliseconds, or `never`; default: that of the bucket, else no expiry. A counter expires this long after its first increment',
   ),
   expiresAt: integerOption(
     'when the value expires, in milliseconds since 1970; an alternative to a TTL',

@@ -145,7 +145,12 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
     z.object({ ...commonFields, ...createIncrementFields(), expiresAt }),
     z.object({ ...commonFields, ...createPatchFields(), ifVersion }),
     z.object({ ...commonFields, touch: z.literal(true), expiresAt }),
-    z.object({ ...commonFields, members: boundedList(shortString, MAX_LIST_LENGTH), areIn: z.boolean() }),
+    z.object({
+      ...commonFields,
+      members: boundedList(shortString, MAX_LIST_LENGTH),
+      areIn: z.boolean(),
+      expiresAt,
+    }),
   ]);
   const lock = { name: shortString, id: shortString };
   const mode = createLockModeSchema();

@@ -57,6 +57,8 @@ interface OpenTarget {
   readonly holders: readonly string[];
   /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
   readonly consistency: 'linearizable' | undefined;
+  /** Whether the target bucket gives an expiry to the values that have none at the source. */
+  readonly hasDefaultTtl: boolean;
   /** In an `lww` bucket, reads may miss those writes until the target has caught up. */
   isBehind: boolean;
 }
@@ -86,14 +88,23 @@ export class RumeurSink implements Sink {
     const targetDb = client ?? sinkSession.source;
     const db = targetDb.session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
-    const { name, policy, placement } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
+    const { name, policy, placement, ttlMs } = await db
+      .showBucket(this.#options.bucket)
+      .catch(throwTargetError);
     const { usesConsensus } = getPolicy(policy);
     // Without a fence, the caller only reads. A leader's reply needs no further acks, except for `all`.
     const needsDisk = usesConsensus ? this.#options.acks === 'all' : this.#options.acks !== 0;
     if (sinkSession.fence && needsDisk) checkDurableHolder(name, placement);
     const consistency = usesConsensus ? 'linearizable' : undefined;
     sinkSession.signal.throwIfAborted();
-    this.#opened = { db, sinkSession, holders, consistency, isBehind: !usesConsensus };
+    this.#opened = {
+      db,
+      sinkSession,
+      holders,
+      consistency,
+      hasDefaultTtl: ttlMs !== undefined,
+      isBehind: !usesConsensus,
+    };
     await waitAtMost(this.#catchUp(this.#opened), CATCH_UP_WAIT_MS);
   }
 
@@ -178,7 +189,9 @@ export class RumeurSink implements Sink {
     const entries = await Promise.all(records.map((record) => this.#readOwn(record))).catch(throwTargetError);
     return records.flatMap((record, i) => {
       const entry = entries[i];
-      return isSameState(entry, record) ? [] : [{ record, isMissing: !entry }];
+      const takesDefault = record.expiresAt === undefined && this.#state.hasDefaultTtl;
+      const expected = takesDefault ? { ...record, expiresAt: entry?.expiresAt } : record;
+      return isSameState(entry, expected) ? [] : [{ record, isMissing: !entry }];
     });
   }
 

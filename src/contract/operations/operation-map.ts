@@ -164,7 +164,11 @@ interface OperationMap<E extends Encoding = 'json'> {
     item: FeedItem<EncodedValue<E>, SetMemberChange>;
   };
   unwatch: Call<[id: string], NoOptions, null>;
-  retainChanges: Call<[consumer: string], Shared<'bucket' | 'prefix' | 'since' | 'ttlMs'>, RetainResult>;
+  retainChanges: Call<
+    [consumer: string],
+    Shared<'bucket' | 'prefix' | 'since'> & { ttlMs?: number },
+    RetainResult
+  >;
   publish: Call<[topic: string, message: unknown], Shared<'raw'>, null>;
   subscribe: Call<[pattern: string], Shared<'raw'>, { id: string; cursor?: never }> & {
     item: Message<EncodedValue<E>>;
@@ -174,7 +178,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   // Locks and voters
   lock: Call<
     [name: string],
-    HolderOptions & Shared<'ttlMs' | 'timeoutMs'> & { mode?: LockMode; waitedMs?: number },
+    HolderOptions & Shared<'timeoutMs'> & { ttlMs?: number; mode?: LockMode; waitedMs?: number },
     { id: string; fencingToken: number; ttlMs: number }
   >;
   renewLock: Call<[name: string], HolderOptions, { fencingToken: number; ttlMs: number }>;
@@ -207,7 +211,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   join: Call<[invitation: string], { merge?: boolean }, JoinResult>;
 
   // Tokens
-  createToken: Call<[name: string], Shared<'grants' | 'ttlMs'>, Schemas.NewToken>;
+  createToken: Call<[name: string], Shared<'grants'> & { ttlMs?: number }, Schemas.NewToken>;
   tokens: Call<[], NoOptions, Schemas.TokenInfo[]>;
   revokeToken: Call<[nameOrId: string], NoOptions, { count: number }>;
   consoleLink: Call<[], NoOptions, { path: string; ttlMs: number | null }>;

@@ -58,6 +58,8 @@ export const bucketDetails = bucketIdentity.extend({
   /** Both are `null` unless the bucket is sharded. */
   shards: count.nullable(),
   replicas: count.nullable(),
+  /** The TTL of the writes that name none, in milliseconds. Absent if they do not expire. */
+  ttlMs: count.exactOptional(),
   /** The holders of each shard in order. An unsharded bucket has one item, whose `shard` is `null`. */
   placement: z.array(z.strictObject({ shard: count.nullable(), holders: z.array(bucketHolder) })),
   /** The other definitions of this name. While there are any, the plain name fails with `BUCKET_CONFLICT`. */

@@ -16,6 +16,11 @@ export interface CreateBucketOptions {
   readonly shards?: number | undefined;
   /** How many peers hold each shard, from 1 to 15. Default: 2. Requires `shards`. */
   readonly replicas?: number | undefined;
+  /**
+   * The default TTL in milliseconds: that of the later writes which name none. Stored keys keep their expiry.
+   * `'never'` removes the default. Not for the policies `fww`, `siblings` and `set`.
+   */
+  readonly ttlMs?: number | 'never' | undefined;
   /** Leader buckets only: the number of voters. Default: 3. */
   readonly voters?: number | undefined;
   /** Leader buckets only: whether followers forward writes to the leader. Default: true. */
@@ -23,7 +28,7 @@ export interface CreateBucketOptions {
 }
 
 /** The options of `updateBucket`. An omitted option keeps its value. */
-export interface UpdateBucketOptions extends Pick<CreateBucketOptions, 'on' | 'replicas'> {
+export interface UpdateBucketOptions extends Pick<CreateBucketOptions, 'on' | 'replicas' | 'ttlMs'> {
   /** Removes all selectors, so that every peer matches. */
   readonly everywhere?: boolean | undefined;
   /**

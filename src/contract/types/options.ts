@@ -76,10 +76,11 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
    */
   readonly ifVersion?: string | null | undefined;
   /**
-   * The TTL of the value in milliseconds. Default: no expiry. Requires the policy `lww`, `record` or `leader`.
+   * The TTL of the value in milliseconds, or `'never'`. Default: that of the bucket, else no expiry.
+   * Requires the policy `lww`, `record` or `leader`.
    * Each peer expires the value independently, based on the wall-clock time that its neighbours agree on.
    */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number | 'never' | undefined;
   /** Up to 16 tags for invalidating several values together. Requires the policy `lww`, `record` or `leader`. */
   readonly tags?: readonly string[] | undefined;
 }
@@ -123,11 +124,12 @@ export interface BoundOptions {
 /** The options of `incr`. */
 export interface IncrementOptions extends CommitOptions, BoundOptions {
   /**
-   * The TTL of the counter in milliseconds. Default: no expiry. It applies only if this increment creates the
-   * counter. Later increments do not extend the TTL, so the counter measures a fixed time window. The first
+   * The TTL of the counter in milliseconds, or `'never'`. Default: that of the bucket, else no expiry.
+   * It applies only if this increment creates the counter.
+   * Later increments do not extend the TTL, so the counter measures a fixed time window. The first
    * increment after the counter expires starts from zero.
    */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: number | 'never' | undefined;
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
 }

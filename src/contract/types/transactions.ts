@@ -3,8 +3,8 @@ import type { BoundOptions, SetResult } from './options.ts';
 
 /** The expiry of a value that a transaction writes. */
 export interface ItemExpiry {
-  /** The TTL of the value in milliseconds. */
-  readonly ttlMs?: number | undefined;
+  /** The TTL of the value in milliseconds, or `'never'`. Default: that of the bucket, else no expiry. */
+  readonly ttlMs?: number | 'never' | undefined;
   /** When the value expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
 }

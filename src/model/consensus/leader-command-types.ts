@@ -11,6 +11,10 @@ export interface SetMembersOp {
   readonly key: string;
   readonly members: readonly string[];
   readonly areIn: boolean;
+  /** The expiry time, in milliseconds since 1970. It applies only if this op creates the set. */
+  readonly expiresAt?: number;
+  /** See `WriteOp`. */
+  readonly ttlMs?: number;
   /** See `PutOp.idempotencyKey`. */
   readonly idempotencyKey?: string;
 }

@@ -1,7 +1,13 @@
 import type { BucketName } from '../base/ids.ts';
 import { parseBucketNumber } from './bucket-ids.ts';
 import { DeletedSerials } from './deleted-serials.ts';
-import type { BucketDefinition, CatalogStatement, DeletionSummary, ShardLayout } from './statements.ts';
+import type {
+  BucketDefinition,
+  CatalogStatement,
+  DeletionSummary,
+  ShardLayout,
+  TtlStatement,
+} from './statements.ts';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.ts';
 import { supersedes } from './supersedes.ts';
 
@@ -20,6 +26,8 @@ export class Catalog {
   readonly #definitions = new Map<string, BucketDefinition>();
   /** By qualified name. A layout can arrive before its definition. */
   readonly #layouts = new Map<string, ShardLayout>();
+  /** By qualified name. A plain config bucket can have one without a definition. */
+  readonly #ttls = new Map<string, TtlStatement>();
   /** The qualified names in the `delete` statements. */
   readonly #deletedNames = new Set<string>();
   readonly #byName = new Map<string, readonly BucketDefinition[]>();
@@ -50,10 +58,13 @@ export class Catalog {
       this.#remove(statement);
       return true;
     }
-    const current = statement.kind === 'layout' ? this.#layouts.get(key) : this.#definitions.get(key);
+    const byKind = { define: this.#definitions, layout: this.#layouts, ttl: this.#ttls };
+    const current = byKind[statement.kind].get(key);
     if (current && !supersedes(statement, current)) return false;
     if (statement.kind === 'layout') {
       this.#layouts.set(key, statement);
+    } else if (statement.kind === 'ttl') {
+      this.#ttls.set(key, statement);
     } else {
       this.#definitions.set(key, statement);
       this.#updateNameIndex(statement, statement);
@@ -63,7 +74,7 @@ export class Catalog {
 
   #applySummary(summary: DeletionSummary): boolean {
     if (!this.deleted.add(summary)) return false;
-    for (const bucket of [...this.#definitions.values(), ...this.#layouts.values()]) {
+    for (const bucket of [...this.#definitions.values(), ...this.#layouts.values(), ...this.#ttls.values()]) {
       if (bucket.id.startsWith(summary.page) && this.isDeleted(bucket)) this.#remove(bucket);
     }
     return true;
@@ -72,6 +83,7 @@ export class Catalog {
   #remove(bucket: BucketRef): void {
     const key = toQualifiedName(bucket);
     this.#layouts.delete(key);
+    this.#ttls.delete(key);
     this.#definitions.delete(key);
     this.#updateNameIndex(bucket, undefined);
   }
@@ -106,6 +118,18 @@ export class Catalog {
 
   getLayout(bucket: BucketRef): ShardLayout | undefined {
     return this.#layouts.get(toQualifiedName(bucket));
+  }
+
+  get hasTtls(): boolean {
+    return this.#ttls.size > 0;
+  }
+
+  getTtl(bucket: BucketRef): TtlStatement | undefined {
+    return this.#ttls.get(toQualifiedName(bucket));
+  }
+
+  listTtls(): TtlStatement[] {
+    return [...this.#ttls.values()];
   }
 
   isDeleted(bucket: BucketRef): boolean {

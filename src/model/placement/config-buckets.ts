@@ -10,6 +10,8 @@ export interface ConfigBucket {
   readonly on?: readonly string[] | undefined;
   readonly shards?: number | undefined;
   readonly replicas?: number | undefined;
+  /** The default TTL in milliseconds. See `bucket-ttl.ts`. */
+  readonly ttlMs?: number | undefined;
   /**
    * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or gives
    * their number. `forward` says whether followers forward writes to the leader.

@@ -35,6 +35,8 @@ export interface PlacementView {
   contradictsPlainBucket(name: string): boolean;
   /** Whether a stored bucket is sharded or has `on` selectors, so that some peers may not hold it. */
   isPlaced(stored: BucketName): boolean;
+  /** Returns the TTL of the writes that name none, in milliseconds. It is cheap enough for the path of a write. */
+  getDefaultTtl(stored: BucketName): number | undefined;
   /** Returns the state of this peer's copy, or `undefined` if it has none. */
   getCopyState(stored: BucketName): CopyState | undefined;
   /**
@@ -72,6 +74,8 @@ export interface CopyChange {
 interface MutableSettings {
   readonly on?: BucketDefinition['on'] | undefined;
   readonly replicas?: number | undefined;
+  /** The default TTL in milliseconds. `never` removes it. */
+  readonly ttlMs?: number | 'never' | undefined;
 }
 
 type FixedSettings = Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'>;

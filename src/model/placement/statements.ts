@@ -3,6 +3,7 @@ import { digest128, toHex, utf8 } from '../base/bytes.ts';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.ts';
 import { type Intervals, isIntervals } from '../base/intervals.ts';
 import { tryParseJson } from '../base/is-json.ts';
+import { MAX_TTL_MS } from '../base/time-units.ts';
 import { POLICIES } from '../policies/policy.ts';
 import { createBucketId, SERIES } from './bucket-ids.ts';
 import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.ts';
@@ -59,6 +60,15 @@ const layout = z.object({
   holders: z.array(z.array(z.int().nonnegative()).max(MAX_REPLICAS)).max(MAX_SHARDS),
 });
 
+/** Sets the default TTL of a bucket, which may be a plain one. The highest revision wins. */
+const ttl = z.object({
+  kind: z.literal('ttl'),
+  ...ref,
+  revision,
+  /** Absent if the default was removed. */
+  ttlMs: z.int().min(1).max(MAX_TTL_MS).optional(),
+});
+
 /** Deletes the buckets with these serials permanently. Each series starts with the character `page`. */
 const deletionSummary = z
   .object({
@@ -72,6 +82,7 @@ const deletionSummary = z
 export const catalogStatement = z.discriminatedUnion('kind', [
   define,
   layout,
+  ttl,
   deletionSummary,
   /** Deletes a definition permanently. It is stored only if no summary can list the id. */
   z.object({ kind: z.literal('delete'), ...ref }),
@@ -80,6 +91,7 @@ export const catalogStatement = z.discriminatedUnion('kind', [
 export type CatalogStatement = z.output<typeof catalogStatement>;
 export type DeletionSummary = z.output<typeof deletionSummary>;
 export type ShardLayout = z.output<typeof layout>;
+export type TtlStatement = z.output<typeof ttl>;
 export type BucketDefinition = Extract<CatalogStatement, { kind: 'define' }>;
 
 /**

@@ -21,6 +21,10 @@ function isProperSuperset(next: DeletionSummary, current: DeletionSummary): bool
 
 function isLater(next: RevisedStatement, current: RevisedStatement): boolean {
   if (next.revision !== current.revision) return next.revision > current.revision;
+  // Of two concurrent TTLs the longer one wins, because the shorter one would delete data.
+  if (next.kind === 'ttl' && current.kind === 'ttl') {
+    return (next.ttlMs ?? Infinity) > (current.ttlMs ?? Infinity);
+  }
   // The content breaks a tie, so that all peers choose the same statement.
   return toCanonicalText(next) > toCanonicalText(current);
 }

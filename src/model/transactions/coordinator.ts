@@ -1,6 +1,7 @@
 /* The coordinator of two-phase commit. The rules in comments are those of docs/internals/transactions.md. */
 import { RumeurError } from '../base/errors.ts';
 import type { BucketName } from '../base/ids.ts';
+import { NO_TTL } from '../base/time-units.ts';
 import type { OpResultRow } from '../consensus/op-result-row.ts';
 import { hashText } from '../idempotency-record-keys.ts';
 import { toUserName } from '../placement/stored-names.ts';
@@ -191,14 +192,17 @@ function selectItems<T>(items: readonly InBucket<T>[], wanted: BucketName): T[] 
   return selected;
 }
 
+function describeExpiry({ ttlMs, expiresAt }: TransactionOp): unknown {
+  // The default of a bucket is no part of the request.
+  if (ttlMs === NO_TTL) return [undefined];
+  // Wrap `expiresAt` in a list, so that it hashes differently from a TTL with the same number.
+  return ttlMs ?? [expiresAt];
+}
+
 function describeIdempotency({ idempotencyKey: key, checks, ops }: TransactionPlan): Idempotent {
   if (key === undefined) return {};
   const checkFields = checks.map((check) => [check.bucket, check.key, check.version]);
-  const opFields = ops.map((op) => {
-    // Wrap `expiresAt` in a list, so that it hashes differently from a TTL with the same number.
-    const expiry = op.ttlMs ?? [op.expiresAt];
-    return [op.bucket, op.key, describeChange(op), expiry];
-  });
+  const opFields = ops.map((op) => [op.bucket, op.key, describeChange(op), describeExpiry(op)]);
   const fingerprint = hashText(JSON.stringify([checkFields, opFields]));
   return { idempotency: { key, fingerprint } };
 }

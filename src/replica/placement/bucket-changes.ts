@@ -2,6 +2,7 @@
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import type { BucketName, PeerId } from '../../model/base/ids.ts';
 import type { BucketIds } from '../../model/placement/bucket-ids.ts';
+import { createTtlStatement } from '../../model/placement/bucket-ttl.ts';
 import type { ConfigBucket } from '../../model/placement/config-buckets.ts';
 import type { BucketChange } from '../../model/placement/placement-view.ts';
 import { matchesSelectors } from '../../model/placement/selectors.ts';
@@ -26,7 +27,7 @@ export function countDefinedBuckets({ placement }: ReplicaCore): number {
 type Change<K extends BucketChange['do']> = Extract<BucketChange, { do: K }>;
 
 export interface PlannedChange {
-  readonly statement: CatalogStatement;
+  readonly statements: readonly CatalogStatement[];
   /** The new definition, or the last definition of a deleted bucket. */
   readonly definition: BucketDefinition;
 }
@@ -48,13 +49,20 @@ export function planChange(
   }
   if (change.do === 'delete') {
     const { name, id } = change;
-    return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
+    return { statements: [{ kind: 'delete', name, id }], definition: getDefinition(core, change) };
   }
   const definition =
     change.do === 'create' ? planCreate(core, wall, change, ids) : planUpdate(core, wall, change);
   validate(definition);
-  return { statement: definition, definition };
+  if (change.ttlMs === undefined) return { statements: [definition], definition };
+  const ttl = createTtlStatement(core.placement.catalog, definition, change.ttlMs);
+  // A definition would spread a plain bucket to the peers that do not declare it.
+  const keepsPlacement = change.do === 'update' && !changesPlacement(change);
+  return { statements: keepsPlacement ? [ttl] : [definition, ttl], definition };
 }
+
+const changesPlacement = ({ on, replicas, recover = false }: Change<'update'>): boolean =>
+  on !== undefined || replicas !== undefined || recover;
 
 function planCreate(
   core: ReplicaCore,
@@ -84,7 +92,7 @@ function planCreate(
 export function createDefinition(
   core: ReplicaCore,
   wall: number,
-  bucket: BucketRef & ConfigBucket & { readonly voters?: number | undefined },
+  bucket: BucketRef & Omit<ConfigBucket, 'ttlMs'> & { readonly voters?: number | undefined },
 ): BucketDefinition {
   const { name, id, policy, voters, forward, on = [], shards, replicas } = bucket;
   const defaultReplicas = shards === undefined ? undefined : DEFAULT_REPLICAS;

@@ -1,3 +1,4 @@
+import { findMissingTtlStatement } from '../../model/placement/bucket-ttl.ts';
 import {
   type ConfigBucket,
   describeConfigDifference,
@@ -5,8 +6,9 @@ import {
   toConfigRef,
 } from '../../model/placement/config-buckets.ts';
 import { matchesSelectors } from '../../model/placement/selectors.ts';
-import type { BucketDefinition } from '../../model/placement/statements.ts';
+import type { BucketDefinition, TtlStatement } from '../../model/placement/statements.ts';
 import type { BucketState } from '../core/bucket-state.ts';
+import { findOutdatedPeer } from '../core/outdated-peers.ts';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import { findMissingDots } from '../sync/remote-vectors.ts';
@@ -22,7 +24,7 @@ const CONNECT_WAIT_MS = 5_000;
 
 /**
  * Defines the config buckets that have `on` or `shards`, unless the cluster has defined them already. Only a
- * peer that matches `on` does so, because it starts the first copy.
+ * peer that matches `on` does so, because it starts the first copy. It also states their default TTLs.
  */
 export class ConfigSeeding {
   readonly #core: ReplicaCore;
@@ -32,7 +34,8 @@ export class ConfigSeeding {
   /** The config buckets that this process will not define, because they contradict an existing bucket. */
   readonly #refused = new Set<string>();
   #startedAt: number | undefined;
-  nextWakeAt = 0;
+  #definitionsDueAt = 0;
+  #ttlsDueAt = 0;
 
   constructor(core: ReplicaCore, state: PlacementState, catalog: BucketState) {
     this.#core = core;
@@ -40,9 +43,31 @@ export class ConfigSeeding {
     this.#source = catalog;
   }
 
+  get nextWakeAt(): number {
+    return Math.min(this.#definitionsDueAt, this.#ttlsDueAt);
+  }
+
+  /** Returns the TTL statements to add now. If the caller fails to add one, it is returned again. */
+  takeDueTtls(turn: Turn): TtlStatement[] {
+    if (turn.now < this.#ttlsDueAt) return [];
+    const state = this.#state;
+    const missing = [...state.configured].flatMap(
+      ([name, bucket]) => findMissingTtlStatement(state.catalog, name, bucket) ?? [],
+    );
+    if (missing.length === 0 || this.#core.isRetiring) {
+      this.#ttlsDueAt = Infinity;
+      return [];
+    }
+    // The statement would make the other upgraded peers refuse their writes too.
+    const mustWait = findOutdatedPeer(this.#core) !== undefined;
+    const due = mustWait ? [] : missing.filter(({ name }) => !state.contradictsPlainBucket(name));
+    this.#ttlsDueAt = turn.now + (due.length > 0 ? CHECK_MS : IDLE_CHECK_MS);
+    return this.#knowsCluster(turn) ? due : [];
+  }
+
   /** Returns the definitions to add now. If the caller fails to add one, it is returned again. */
   takeDue(turn: Turn): BucketDefinition[] {
-    if (turn.now < this.nextWakeAt) return [];
+    if (turn.now < this.#definitionsDueAt) return [];
     const core = this.#core;
     const missing = [...this.#state.configured].filter(([name, bucket]) => this.#isMissing(name, bucket));
     const labels = this.#state.getLabels(core.self.peer);
@@ -50,11 +75,11 @@ export class ConfigSeeding {
     // In a secure cluster, an invitation may give this peer matching labels later.
     const awaited = core.options.trustStore ? missing : due;
     if (awaited.length === 0 || core.options.temporary || core.isRetiring) {
-      this.nextWakeAt = Infinity;
+      this.#definitionsDueAt = Infinity;
       return [];
     }
     const delayMs = due.length > 0 ? CHECK_MS : IDLE_CHECK_MS;
-    this.nextWakeAt = turn.now + delayMs;
+    this.#definitionsDueAt = turn.now + delayMs;
     if (!this.#knowsCluster(turn)) return [];
     const accepted: typeof due = [];
     for (const [name, bucket] of due) {

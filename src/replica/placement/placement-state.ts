@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.ts';
 import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.ts';
+import { findBucketTtl } from '../../model/placement/bucket-ttl.ts';
 import { Catalog } from '../../model/placement/catalog.ts';
 import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.ts';
 import type { CopyState } from '../../model/placement/copy-state.ts';
@@ -19,6 +20,7 @@ export class PlacementState implements PlacementView {
   readonly #getCore: () => ReplicaCore;
   /** The user buckets of the local config. */
   readonly configured: ReadonlyMap<string, ConfigBucket>;
+  readonly #hasConfiguredTtl: boolean;
   #announced = { version: -1, index: new Map<BucketName, AnnouncedCopy[]>() };
 
   readonly #labels = new WeakMap<MemberRecord, Labels>();
@@ -26,6 +28,7 @@ export class PlacementState implements PlacementView {
   constructor(getCore: () => ReplicaCore, configured: Readonly<Record<string, ConfigBucket>>) {
     this.#getCore = getCore;
     this.configured = new Map(Object.entries(configured).filter(([name]) => !isSystemBucket(name)));
+    this.#hasConfiguredTtl = this.configured.values().some(({ ttlMs }) => ttlMs !== undefined);
   }
 
   get version(): number {
@@ -71,6 +74,12 @@ export class PlacementState implements PlacementView {
     const definition = this.catalog.findOwner(stored);
     if (!definition) return false;
     return definition.on.length > 0 || definition.shards !== undefined;
+  }
+
+  getDefaultTtl(stored: BucketName): number | undefined {
+    if (!this.#hasConfiguredTtl && !this.catalog.hasTtls) return undefined;
+    const bucket = parseStoredName(stored);
+    return findBucketTtl(this.catalog, bucket, this.configured.get(bucket.name));
   }
 
   getCopyState(stored: BucketName): CopyState | undefined {

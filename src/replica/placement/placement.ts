@@ -1,4 +1,5 @@
 import { BucketIds } from '../../model/placement/bucket-ids.ts';
+import { describeTtlDifference } from '../../model/placement/bucket-ttl.ts';
 import { describeConfigDifference } from '../../model/placement/config-buckets.ts';
 import type { BucketChange } from '../../model/placement/placement-view.ts';
 import { createConflictError } from '../../model/placement/conflict-error.ts';
@@ -84,12 +85,12 @@ export class Placement implements Component {
 
   #change(turn: Turn, request: number, change: BucketChange): void {
     try {
-      const { statement, definition } = planChange(this.#core, turn.wall, change, this.#ids);
+      const { statements, definition } = planChange(this.#core, turn.wall, change, this.#ids);
       if (change.do === 'delete' && change.dryRun) {
         turn.reply(request, { kind: 'bucketChanged', definition });
         return;
       }
-      const error = this.#statements.add(turn, statement);
+      const error = this.#statements.add(turn, statements);
       if (error) throw error;
       if (change.do === 'create') this.#ids.advance();
       this.#upkeep.onChanged(definition);
@@ -108,8 +109,12 @@ export class Placement implements Component {
   }
 
   wake(turn: Turn): void {
-    for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)]) {
-      this.#statements.add(turn, statement);
+    for (const statement of [
+      ...this.#seeding.takeDueTtls(turn),
+      ...this.#seeding.takeDue(turn),
+      ...this.#upkeep.takeDue(turn),
+    ]) {
+      this.#statements.add(turn, [statement]);
     }
   }
 
@@ -133,7 +138,9 @@ export class Placement implements Component {
       if (!this.#warnings.has(hint)) turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
     }
     for (const [bucket, configured] of state.configured) {
-      const message = describeConfigDifference(state, bucket, configured);
+      const message =
+        describeConfigDifference(state, bucket, configured) ??
+        describeTtlDifference(state.catalog, bucket, configured);
       if (!message) continue;
       warnings.add(message);
       if (!this.#warnings.has(message)) turn.log('warn', 'bucket-config-ignored', message, { bucket });

@@ -67,24 +67,26 @@ export class StoredStatements {
   }
 
   /**
-   * Adds a statement to the catalog of the cluster.
+   * Adds statements to the catalog of the cluster, in one batch.
    * @returns `CLOCK_DRIFT` if it cannot
    */
-  add(turn: Turn, added: CatalogStatement): RumeurError | undefined {
-    const statement = this.#fold(added);
-    const entry = toCatalogEntry(statement);
+  add(turn: Turn, added: readonly CatalogStatement[]): RumeurError | undefined {
+    const statements = added.map((statement) => this.#fold(statement));
+    const entries = statements.map(toCatalogEntry);
     const redundant = [...this.#byKey].filter(
-      ([, stored]) => supersedes(statement, stored) || this.#isAboutDeletedBucket(stored, added),
+      ([, stored]) =>
+        statements.some((statement) => supersedes(statement, stored)) ||
+        added.some((statement) => this.#isAboutDeletedBucket(stored, statement)),
     );
     const deletes = redundant.slice(0, REMOVALS_PER_BATCH).map(([key]) => ({ key, value: null }));
-    const isStored = (): boolean => Boolean(turn.get(this.#bucket, entry.key)[0]?.value);
-    this.#write(turn, [entry, ...deletes]);
+    const isStored = (): boolean => entries.every(({ key }) => turn.get(this.#bucket, key)[0]?.value);
+    this.#write(turn, [...entries, ...deletes]);
     // An entry with a timestamp in the future cannot be deleted yet, which must not block the change.
-    if (!isStored()) this.#write(turn, [entry]);
+    if (!isStored()) this.#write(turn, entries);
     if (!isStored()) {
       return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
     }
-    this.#remember(entry.key, statement);
+    for (const statement of statements) this.#remember(toCatalogEntry(statement).key, statement);
     return undefined;
   }
 

@@ -1,6 +1,7 @@
 /* The content of an idempotency record. Leader buckets and all other buckets use the same format. */
 import * as z from 'zod';
 import { type ErrorCode, invalidArgument, RumeurError } from '../../model/base/errors.ts';
+import { NO_TTL } from '../../model/base/time-units.ts';
 import type { OpResultRow, LeaderOp } from '../../model/consensus/leader-command-types.ts';
 import type { Entry } from '../../model/entry.ts';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency-record-keys.ts';
@@ -63,6 +64,7 @@ const FIELDS_OF_ATTEMPT: ReadonlySet<string> = new Set(['causes', 'maxBytes', 'b
 function listFields(op: LocalOp | LeaderOp): unknown[] {
   const fields = Object.entries(op).filter(([name, value]) => {
     if (value === undefined || FIELDS_OF_ATTEMPT.has(name)) return false;
+    if (name === 'ttlMs' && value === NO_TTL) return false;
     const isComputedExpiry = name === 'expiresAt' && 'ttlMs' in op;
     return !isComputedExpiry;
   });

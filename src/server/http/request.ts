@@ -186,7 +186,8 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
     // `buildCall` reads this one.
     if (name === getQueryArgument(operation)?.name) continue;
     if (name === 'ttl' && 'ttlMs' in operation.options) {
-      options['ttlMs'] = parseTtl(text);
+      options['ttlMs'] = text === 'never' ? text : parseTtl(text);
+      checkOption(operation.options, 'ttlMs', options['ttlMs']);
       continue;
     }
     // On a route that returns an entry, `raw` selects the response format and is not passed to the operation.

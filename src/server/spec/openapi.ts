@@ -284,8 +284,8 @@ const TTL: OpenApiParameter = {
   name: 'ttl',
   in: 'query',
   description:
-    'the TTL in seconds of a value, lock, invitation or token. Without it, a value does not expire',
-  schema: { type: 'number' },
+    'the TTL in seconds of a value, lock, invitation or token, or the default of a bucket. A value without it gets that default, and does not expire with `never`',
+  schema: { anyOf: [{ type: 'number' }, { enum: ['never'] }] },
 };
 
 const IDEMPOTENCY_KEY: OpenApiParameter = {

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { pickOptions } from '../../contract/shared-options.ts';
-import { defineArgument } from '../../contract/parameter-builders.ts';
+import { defineArgument, VALIDITY_OPTION } from '../../contract/parameter-builders.ts';
 import { LOGIN_FRAGMENT } from '../../contract/login-fragment.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
 
@@ -17,7 +17,7 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     summary:
       'creates a client token that is valid on all peers and returns its secret, which cannot be retrieved later',
     args: [TOKEN_NAME],
-    options: pickOptions('grants', 'ttlMs'),
+    options: { ...pickOptions('grants'), ttlMs: VALIDITY_OPTION },
     output: ({ reply, newToken }) => reply(newToken),
     access: 'admin',
     resource: 'trust',

@@ -107,7 +107,7 @@ function listStatements({ engine, config }: BackupDependencies): CatalogStatemen
       if (catalog.isDeleted({ name, id })) deletes.push({ kind: 'delete', name, id });
     }
   }
-  return [...definitions, ...deletes];
+  return [...definitions, ...catalog.listTtls(), ...deletes];
 }
 
 async function* appendParts(

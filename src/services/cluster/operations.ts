@@ -7,6 +7,7 @@ import {
   flagOption,
   integerOption,
   textOption,
+  VALIDITY_OPTION,
 } from '../../contract/parameter-builders.ts';
 import { MAX_INVITATION_USES } from '../../contract/limits.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
@@ -186,7 +187,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     summary: 'creates an invitation, which by default admits one peer and is valid for ten minutes',
     options: {
       uses: integerOption('how many peers the invitation admits; default: 1', 1, MAX_INVITATION_USES),
-      ...pickOptions('ttlMs'),
+      ttlMs: VALIDITY_OPTION,
       url: textOption(
         'the url at which the invited peer reaches this peer; default: the advertised url, else an address of this machine',
       ),

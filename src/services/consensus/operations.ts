@@ -11,6 +11,7 @@ import {
   defineOption,
   flagOption,
   integerOption,
+  VALIDITY_OPTION,
 } from '../../contract/parameter-builders.ts';
 import { LOCK_TTL_MS } from '../../contract/lock-retry.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
@@ -60,7 +61,8 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
         mode: defineOption('`exclusive` (default), or `shared` with other holders of this mode', () =>
           z.enum(['exclusive', 'shared']),
         ),
-        ...pickOptions('ttlMs', 'timeoutMs'),
+        ttlMs: VALIDITY_OPTION,
+        ...pickOptions('timeoutMs'),
         waitedMs: integerOption(
           'how long the client has already waited in earlier requests for this lock, in milliseconds. The client that has waited longest gets the lock next. The leader cannot verify this value, so the order is fair only among honest clients',
           0,

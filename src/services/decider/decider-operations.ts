@@ -49,6 +49,7 @@ const patch = z.strictObject({ ...opFields, ...createPatchFields(), ifVersion: p
 const increment = z.strictObject({
   ...opFields,
   increment: z.int(),
+  ttlMs: z.union([z.int(), z.literal('never')]).exactOptional(),
   min: z.int().exactOptional(),
   max: z.int().exactOptional(),
   clamp: z.boolean().exactOptional(),

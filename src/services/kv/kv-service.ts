@@ -1,4 +1,4 @@
-import { resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.ts';
+import { parseWriteOptions, resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.ts';
 import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { InvalidateFilter } from '../../contract/wildcard-pattern.ts';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.ts';
@@ -49,6 +49,7 @@ import { retryWhileCatchingUp } from './retry-while-catching-up.ts';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.ts';
 import { parseBounds } from './writes/bounds.ts';
 import { requireRecordSupport } from './writes/require-record-support.ts';
+import { applyDefaultTtl } from './writes/default-ttl.ts';
 import { PendingValues } from './writes/pending-values.ts';
 import { LoadLeases } from './writes/load-leases.ts';
 import type { RuleFilter } from '../../model/erasure/erasure-rule.ts';
@@ -315,7 +316,8 @@ export class KvService implements Reads, EngineListener {
     const bucket = this.#engine.bucket(name);
     requireRecordSupport(this.#engine, bucket, ops);
     const bucketEngine = this.#getBucketEngine(bucket);
-    const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
+    const withOwnTtls = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
+    const resolved = applyDefaultTtl(this.#engine, name, withOwnTtls);
     const written =
       bucketEngine instanceof GossipEngine
         ? bucketEngine.write(resolved)
@@ -330,7 +332,11 @@ export class KvService implements Reads, EngineListener {
   ): Promise<(readonly OpResult[])[]> {
     const resolved = parts.map(({ bucket, ops }) => ({
       bucket,
-      ops: ops.flatMap((op) => this.#resolveOp(bucket, op)),
+      ops: applyDefaultTtl(
+        this.#engine,
+        bucket,
+        ops.flatMap((op) => this.#resolveOp(bucket, op)),
+      ),
     }));
     const written = this.#dependencies.latency.track(this.#engine.commit(resolved));
     for (const { bucket, ops } of parts) this.pendingValues.trackOps(bucket, ops, written);
@@ -377,15 +383,17 @@ export class KvService implements Reads, EngineListener {
       const increment = { key, increment: by, ttlMs, expiresAt, min, max, clamp, idempotencyKey };
       return this.#dependencies.getDecider().submit(name, { increment }, decideBy);
     }
-    return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
+    const [op] = applyDefaultTtl(this.#engine, name, [this.#buildIncrement(key, by, options)]);
+    return this.#getBucketEngine(bucket).increment(op as IncrementOp, options);
   }
 
   #buildIncrement(key: string, increment: number, options: IncrementOptions = {}): IncrementOp {
     const { ttlMs, expiresAt } = options;
     const op = { key, increment, ...parseBounds(options) };
     if (ttlMs === undefined && expiresAt === undefined) return op;
-    const resolved = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
-    return { expiresAt: resolved, ...op, ...(ttlMs !== undefined && { ttlMs }) };
+    const expiry = parseWriteOptions({ ttlMs, expiresAt });
+    const resolved = resolveExpiry(expiry, this.#engine.now());
+    return { ...op, ...expiry, ...(resolved !== undefined && { expiresAt: resolved }) };
   }
 
   /** Adds or removes members of a set in one commit, and returns how many of them have changed. */
@@ -396,7 +404,8 @@ export class KvService implements Reads, EngineListener {
     if (decideBy !== undefined) {
       return this.#dependencies.getDecider().submit(name, { members: { ...op, idempotencyKey } }, decideBy);
     }
-    const written = this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
+    const [resolved = op] = applyDefaultTtl(this.#engine, name, [op]);
+    const written = this.#getBucketEngine(bucket).changeSetMembers(resolved, idempotencyKey);
     const bytes = op.members.reduce((total, { length }) => total + length, 0);
     this.pendingValues.track(name, op.key, bytes, written);
     return written;

@@ -162,7 +162,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   PATCH_OPERATION,
   defineOperation({
     name: 'touch',
-    summary: 'sets a new TTL on a value; without `ttlMs`, the value no longer expires',
+    summary: 'sets a new TTL on a value; without `ttlMs`, that of its bucket, or else none',
     args: [KEY],
     options: { ...pickOptions('bucket', 'ttlMs'), ...VISIBILITY_OPTIONS },
     output: ({ reply, changed }) => reply(z.strictObject(changed)),

@@ -6,10 +6,18 @@ import type {
   UpdateBucketOptions,
 } from '../../contract/types/buckets.ts';
 import { invalidArgument, RumeurError, toRumeurError } from '../../model/base/errors.ts';
-import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.ts';
+import {
+  type BucketName,
+  CATALOG_BUCKET,
+  DEFAULT_BUCKET,
+  isBucketName,
+  isSystemBucket,
+} from '../../model/base/ids.ts';
+import { BUCKET_TTL_FEATURE, checkCanHaveTtl } from '../../model/placement/bucket-ttl.ts';
 import { DEFAULT_VOTERS } from '../../model/placement/statements.ts';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
+import type { PolicyName } from '../../model/policies/policy.ts';
 import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.ts';
 import type { Caller } from '../define-operation.ts';
 import { LIST_KEYS } from '../kv/operations.ts';
@@ -35,6 +43,8 @@ export async function createBucket(
   const { usesConsensus, mergesFields } = getPolicy(policy);
   checkCreateOptions(name, options);
   if (mergesFields) engine.inspector.requireUpgradedCluster(`the policy '${policy}'`);
+  const ttlMs = options.ttlMs === 'never' ? undefined : options.ttlMs;
+  if (ttlMs !== undefined) checkDefaultTtl(engine, name, policy);
   // The config of another member may declare the name. The new bucket would conflict with it there.
   const isDeclaredElsewhere = engine.placement.listCopies(name).length > 0;
   if (placement.find(name).length > 0 || isDeclaredElsewhere) {
@@ -45,7 +55,7 @@ export async function createBucket(
   if (startingError) throw startingError;
   const sharding = shards === undefined ? {} : { shards, replicas };
   const voting = usesConsensus ? { voters, forward } : {};
-  const change = { do: 'create' as const, name, policy, on: [...on], ...sharding, ...voting };
+  const change = { do: 'create' as const, name, policy, on: [...on], ttlMs, ...sharding, ...voting };
   const { definition } = await engine.request({ kind: 'changeBucket', change });
   const qualified = toQualifiedName(definition);
   await waitUntilUsable(caller, qualified, usesConsensus);
@@ -68,6 +78,23 @@ function checkCreateOptions(name: string, options: CreateBucketOptions): asserts
     throw invalidArgument('the options "voters" and "forward" require the policy `leader`');
   }
   if (shards === undefined && replicas !== undefined) throw createReplicasError();
+}
+
+function checkDefaultTtl({ inspector }: Services['engine'], name: string, policy: PolicyName): void {
+  checkCanHaveTtl(name, policy);
+  inspector.requireUpgradedCluster(BUCKET_TTL_FEATURE);
+}
+
+/** Waits until the peers that are in sync have this peer's catalog, so that their next writes follow it. */
+async function waitUntilCatalogIsVisible(engine: Services['engine']): Promise<void> {
+  const catalog = engine.inspector.listBuckets().find(({ name }) => name === CATALOG_BUCKET);
+  if (!catalog) return;
+  await engine.request({
+    kind: 'awaitVisible',
+    bucket: CATALOG_BUCKET,
+    dots: catalog.vector.clone(),
+    scope: 'cluster',
+  });
 }
 
 function hasJoiningHolder({ placement }: BucketDetails): boolean {
@@ -113,7 +140,7 @@ export async function updateBucket(
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
   const { name, id, policy, definition, storedNames } = placement.resolve(userName);
-  const { everywhere = false, replicas, recover = false } = options;
+  const { everywhere = false, replicas, ttlMs, recover = false } = options;
   if (options.policy !== undefined && options.policy !== policy.name) {
     throw createImmutableError('policy', userName);
   }
@@ -127,10 +154,14 @@ export async function updateBucket(
     on = [];
   }
   if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
-  const changesSomething = on !== undefined || replicas !== undefined || recover;
+  const changesSomething = on !== undefined || replicas !== undefined || ttlMs !== undefined || recover;
   if (!changesSomething) {
-    throw invalidArgument('the update changes nothing', 'pass "on", "everywhere", "replicas" or "recover"');
+    throw invalidArgument(
+      'the update changes nothing',
+      'pass "on", "everywhere", "replicas", "ttlMs" or "recover"',
+    );
   }
+  if (typeof ttlMs === 'number') checkDefaultTtl(engine, name, policy.name);
   if (recover) {
     const survey = await cluster.survey();
     checkCopiesAreLost(engine.placement, survey, storedNames);
@@ -138,8 +169,9 @@ export async function updateBucket(
       checkInMemoryVotersAreGone(engine, survey, definition);
     }
   }
-  const change = { do: 'update' as const, name, id, on, replicas, recover };
+  const change = { do: 'update' as const, name, id, on, replicas, ttlMs, recover };
   await engine.request({ kind: 'changeBucket', change });
+  if (ttlMs !== undefined) await waitUntilCatalogIsVisible(engine);
   return placement.show(toQualifiedName(change));
 }
 

@@ -9,7 +9,7 @@ import { OFFLINE_HINT } from '../../model/base/absent-peer-hints.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { createConflictError } from '../../model/placement/conflict-error.ts';
-import { parseStoredName } from '../../model/placement/stored-names.ts';
+import { parseStoredName, toStoredName } from '../../model/placement/stored-names.ts';
 import type { Engine } from '../../runtime/engine.ts';
 import type { ResolvedBucket } from './bucket-names.ts';
 
@@ -47,8 +47,10 @@ export function describeBucket(
     );
     warnings.push(toWarning('unavailable', error));
   }
+  const ttlMs = engine.placement.getDefaultTtl(toStoredName(bucket));
   return {
     ...identifyBucket(bucket),
+    ...(ttlMs !== undefined && { ttlMs }),
     revision: definition?.revision ?? 0,
     on: definition?.on ?? [],
     shards: definition?.shards ?? null,

@@ -5,6 +5,7 @@ import {
   defineOption,
   flagOption,
   integerOption,
+  ttlOption,
 } from '../../contract/parameter-builders.ts';
 import { MAX_REPLICAS } from '../../model/placement/statements.ts';
 import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
@@ -32,6 +33,9 @@ const SETTINGS = {
   ),
   shards: integerOption('spreads the keys over this many shards. It cannot be changed', 1, MAX_SHARDS),
   replicas: integerOption('how many peers hold each shard; default: 2', 1, MAX_REPLICAS),
+  ttlMs: ttlOption(
+    'the default TTL: that of the later writes which name none, in milliseconds. `never` removes it. Not for the policies `fww`, `siblings` and `set`',
+  ),
 };
 
 /** A definition decides which peers receive data, so a change needs the same grant as an invitation. */
@@ -68,7 +72,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'updateBucket',
-    summary: 'changes the placement of a bucket; the data then moves in the background',
+    summary: 'changes the placement or the default TTL of a bucket; data moves in the background',
     ...CHANGES_CATALOG,
     options: {
       ...SETTINGS,

@@ -1,6 +1,7 @@
 /** Finds settings that are valid, but that do not place a bucket as the operator probably intended. */
 import type { Config } from '../../config/config.ts';
 import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.ts';
+import { describeTtlDifference } from '../../model/placement/bucket-ttl.ts';
 import { describeConfigDifference } from '../../model/placement/config-buckets.ts';
 import { matchesSelectors } from '../../model/placement/selectors.ts';
 import type { Engine } from '../../runtime/engine.ts';
@@ -59,6 +60,14 @@ export function* findPlacementWarnings(
       code: 'config-differs',
       message: `${difference} of ${config.name}`,
       hint: `a config only creates the definition: correct the config, or run \`bucket update ${uniqueName}\``,
+    };
+  }
+  const ttlDifference = describeTtlDifference(placement.catalog, name, declared);
+  if (ttlDifference !== undefined) {
+    yield {
+      code: 'config-differs',
+      message: `${ttlDifference} of ${config.name}`,
+      hint: `a config only sets the first default TTL: correct the config, or run \`bucket update ${uniqueName} --ttl <time|never>\``,
     };
   }
 }

@@ -25,6 +25,7 @@ import {
 import { estimateOpSize } from '../../model/write-op.ts';
 import type { Caller } from '../define-operation.ts';
 import { LIST_KEYS } from '../kv/operations.ts';
+import { applyDefaultTtl } from '../kv/writes/default-ttl.ts';
 import type { ParsedItem } from './items.ts';
 import { sendStep, type StepService, withoutConnection } from './send-step.ts';
 import type { ReplyOf } from '../../contract/operations/operation-map.ts';
@@ -93,7 +94,8 @@ function buildPlan(
       checks.push({ ...item, bucket });
     } else {
       const expiresAt = resolveExpiry(item, now);
-      ops.push({ ...item, bucket, ...(expiresAt !== undefined && { expiresAt }) });
+      const op = { ...item, bucket, ...(expiresAt !== undefined && { expiresAt }) };
+      ops.push(...applyDefaultTtl(engine, bucket, [op]));
     }
   }
   // Checks alone are safe to repeat. They need only the `read` grant, so they must not store a record.

@@ -173,7 +173,7 @@ function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange 
 }
 
 function changeSetMembers(
-  { key, members, areIn: isAdd }: SetMembersOp,
+  { key, members, areIn: isAdd, expiresAt }: SetMembersOp,
   current: Entry | undefined,
 ): KeyChange {
   const set = new Set(parseSetMembers(key, current?.value ?? undefined));
@@ -186,7 +186,8 @@ function changeSetMembers(
   if (sum === 0) return { sum };
   if (set.size === 0) return { value: null, sum };
   const sorted = [...set].sort(compareUtf8);
-  return { value: JSON.stringify(sorted), meta: current?.meta, sum };
+  const meta = current ? current.meta : buildMeta(expiresAt);
+  return { value: JSON.stringify(sorted), meta, sum };
 }
 
 export const createReservedKeyError = (): RumeurError =>
