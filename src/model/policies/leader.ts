@@ -19,6 +19,8 @@ export const leader: Policy = {
   usesConsensus: true,
   hasBlindWrites: false,
   hasAmendments: false,
+  // No earlier write can arrive later, and the timestamps are no times.
+  erase: undefined,
   firstKey: FIRST_USER_KEY,
   isReserved: (key) => key < FIRST_USER_KEY,
 };
