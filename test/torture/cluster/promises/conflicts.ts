@@ -24,6 +24,7 @@ interface Conflict {
 }
 
 const get: Call = (store, key) => store.get(key);
+const has: Call = (store, key) => store.has(key);
 // A write to an `fww` bucket would otherwise go to a deciding peer that the fault has just cut off.
 const setA: Call = (store, key) => store.set(key, 'a', { consistency: 'stale' });
 const setB: Call = (store, key) => store.set(key, 'b', { consistency: 'stale' });
@@ -32,6 +33,7 @@ const touch: Call = (store, key) => store.touch(key, { ttlMs: 3_600_000 });
 const setObject: Call = (store, key) => store.set(key, { field: 0 });
 const patchLocally: Call = (store, key) => store.patch(key, { other: 1 }, { consistency: 'stale' });
 const invalidate: Call = (store, key) => store.invalidate({ prefix: key });
+const clear: Call = (store, key) => store.clear({ prefix: key });
 const add1: Call = (store, key) => store.incr(key, 1);
 const add10: Call = (store, key) => store.incr(key, 10);
 const addMember: Call = (store, key) => store.sadd(key, 'member');
@@ -134,6 +136,21 @@ const CONFLICTS: readonly Conflict[] = [
     later: removeMember,
     result: ['member'],
   },
+  ...(
+    [
+      ['siblings', setA],
+      ['counter', add1],
+      ['set', addMember],
+    ] as const
+  ).map(([policy, write]) => ({
+    policy,
+    promise: 'clear removes earlier writes',
+    initial: write,
+    earlier: write,
+    later: clear,
+    read: has,
+    result: false,
+  })),
 ];
 
 async function checkConflict(split: Split, bucket: PlacedBucket, conflict: Conflict): Promise<FaultCheck> {
