@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CompactionResult } from '../contract/schemas/compaction.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { PeerId } from '../model/base/ids.ts';
+import type { Cell } from '../model/cell.ts';
 import type { LeaderOp } from '../model/consensus/leader-command-types.ts';
 import { findErasure } from '../model/find-erasure.ts';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.ts';
@@ -13,6 +14,8 @@ import type { LocalOp } from '../model/write-op.ts';
 import type { BucketState } from '../replica/core/bucket-state.ts';
 import { readClusterTime } from '../replica/core/clock-offset.ts';
 import type { Replica } from '../replica/replica.ts';
+import { listRuleErasures } from '../replica/state/erase-late-write.ts';
+import { mayApplyRules } from '../replica/sync/may-apply-rules.ts';
 import { runCooperatively } from '../storage/run-cooperatively.ts';
 import type { Store, StoreSizes } from '../storage/store-types.ts';
 import { listUserBuckets } from './inspection/bucket-status.ts';
@@ -65,6 +68,7 @@ export async function compact(target: CompactionTarget): Promise<CompactionResul
   const expiredUpTo = replica.collector.readExpiredEverywhere(times);
   const live = (await cluster?.catchUp()) ?? new Set();
   await loop.pending.whenApplied();
+  await applyPendingRules(target);
   const scope = { startedAt, expiredUpTo, live };
   let survey = await collect(target, scope);
   const hasErased = survey.hasValues && (await eraseHiddenValues(target, expiredUpTo));
@@ -117,18 +121,47 @@ function throwIfFailed({ failure }: ReplicaLoop): undefined {
 async function eraseHiddenValues(target: CompactionTarget, expiredUpTo: number): Promise<boolean> {
   let hasTried = false;
   for (const bucket of listUserBuckets(target.replica.core)) {
-    const keys = target.store.view.listAllKeys?.(bucket.name) ?? [];
-    const remaining = keys[Symbol.iterator]();
-    for (;;) {
-      const page = listErasures(target, bucket, remaining, expiredUpTo);
-      const ops = await runCooperatively(page, () => throwIfFailed(target.loop));
-      if (ops.length === 0 || !canWrite(target, bucket)) break;
+    const findOps: FindOps = (cell) => {
+      const op = findErasure(bucket.policy, cell, expiredUpTo);
+      if (!op) return [];
       hasTried = true;
-      const isAccepted = await writeErasures(target, bucket, ops);
-      if (!isAccepted) break;
-    }
+      return [op];
+    };
+    if (canWrite(target, bucket)) await eraseInBucket(target, bucket, findOps);
   }
   return hasTried;
+}
+
+/** The peer would apply these rules within seconds, and a stopped one only after its next start. */
+async function applyPendingRules(target: CompactionTarget): Promise<void> {
+  const { replica, loop } = target;
+  for (const bucket of listUserBuckets(replica.core)) {
+    const rules = bucket.rules.listIndexedPending();
+    if (rules.length === 0 || !mayApplyRules(replica.core, bucket)) continue;
+    const { unindexedUpTo } = bucket.rules;
+    const isErased = await eraseInBucket(target, bucket, (cell) => listRuleErasures(bucket, cell));
+    const hasIndexShrunk = bucket.rules.unindexedUpTo !== unindexedUpTo;
+    if (isErased && !hasIndexShrunk) loop.enqueue({ kind: 'rulesApplied', bucket: bucket.name, rules });
+  }
+}
+
+type FindOps = (cell: Cell) => readonly LocalOp[];
+
+/** Writes the ops of every key. Returns false if the bucket accepts no writes now. */
+async function eraseInBucket(
+  target: CompactionTarget,
+  bucket: BucketState,
+  findOps: FindOps,
+): Promise<boolean> {
+  const keys = target.store.view.listAllKeys?.(bucket.name) ?? [];
+  const remaining = keys[Symbol.iterator]();
+  for (;;) {
+    const page = listErasures(target, bucket, remaining, findOps);
+    const ops = await runCooperatively(page, () => throwIfFailed(target.loop));
+    if (ops.length === 0) return true;
+    const isAccepted = canWrite(target, bucket) && (await writeErasures(target, bucket, ops));
+    if (!isAccepted) return false;
+  }
 }
 
 function canWrite({ replica, cluster }: CompactionTarget, bucket: BucketState): boolean {
@@ -142,7 +175,7 @@ function* listErasures(
   { store }: CompactionTarget,
   { name, policy }: BucketState,
   keys: Iterator<string>,
-  expiredUpTo: number,
+  findOps: FindOps,
 ): Generator<undefined, LocalOp[]> {
   const ops: LocalOp[] = [];
   while (ops.length < WRITES_PER_PAGE) {
@@ -150,8 +183,7 @@ function* listErasures(
     if (key.done === true) break;
     const cell = store.view.get(name, key.value);
     const isUserKey = cell.length > 0 && !isInternalRecordKey(key.value) && !policy.isReserved?.(key.value);
-    const op = isUserKey ? findErasure(policy, cell, expiredUpTo) : undefined;
-    if (op) ops.push(op);
+    if (isUserKey) ops.push(...findOps(cell));
     yield;
   }
   return ops;

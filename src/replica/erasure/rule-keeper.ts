@@ -11,6 +11,7 @@ import type { ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import { type BucketRules, MAX_RULE_ENTRIES } from '../state/bucket-rules.ts';
 import { collectRules, removeRuleEntry } from '../state/collect-rules.ts';
+import { mayApplyRules } from '../sync/may-apply-rules.ts';
 import { addToOpenPage, isPageDue, readRules, writePage } from './rule-pages.ts';
 
 /** The memory limit for the rule indexes of all buckets. It is enough for about 60,000 tags or prefixes. */
@@ -60,9 +61,8 @@ export class RuleKeeper implements Component {
   readonly inputs: InputHandlers = {
     rulesApplied: (turn, { bucket: name, rules }) => {
       const bucket = this.#core.buckets.get(name);
-      // The batch may stem from an earlier copy, or from before a restart of the replica.
-      if (bucket?.rules.batch?.rules !== rules) return;
-      bucket.rules.batch = undefined;
+      if (!bucket) return;
+      bucket.rules.markApplied(rules);
       const hasBacklog = rules.length >= RULES_PER_BATCH;
       this.#buckets.set(bucket, hasBacklog ? turn.now : Infinity);
       this.#schedule(turn, bucket);
@@ -143,10 +143,7 @@ export class RuleKeeper implements Component {
     const { rules } = bucket;
     const hasWork = rules.batch !== undefined || rules.hasPending;
     this.#buckets.set(bucket, hasWork ? turn.now + APPLY_DELAY_MS : Infinity);
-    // Only a serving copy can be read and written.
-    if (!hasWork || bucket.copy !== 'serving') return;
-    // A delta sends a rule before an older write that removes its tag from a record. The delete would win against that.
-    if (bucket.policy.mergesFields && bucket.activeSync) return;
+    if (!hasWork || !mayApplyRules(this.#core, bucket)) return;
     const batch =
       rules.batch ?? rules.startBatch(RULES_PER_BATCH, (source) => readRules(turn, bucket, source));
     turn.deliver({ bucket: bucket.name, rules: batch.rules });

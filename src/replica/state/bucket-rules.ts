@@ -58,6 +58,10 @@ export class BucketRules {
     return this.sources.size;
   }
 
+  get isFull(): boolean {
+    return this.sources.size >= MAX_RULE_ENTRIES;
+  }
+
   get isEmpty(): boolean {
     return this.sources.size === 0 && this.index.bytes === 0;
   }
@@ -163,6 +167,30 @@ export class BucketRules {
     const others = new Set(this.batch?.sources);
     for (const { source } of this.#pendingRules) others.add(source);
     return (source) => !unread.has(source) && !others.has(source);
+  }
+
+  /** Lists the rules that are pending or in the batch, and that a lookup in the index finds. */
+  listIndexedPending(): ErasureRule[] {
+    const { rules = [], sources = [] } = this.batch ?? {};
+    const isBatchIndexed = sources.every(({ isIndexed }) => isIndexed);
+    return [...this.#pendingRules, ...(isBatchIndexed ? rules : [])];
+  }
+
+  /**
+   * Rules are compared by identity, so those of an earlier copy or replica have no effect.
+   * @param rules the rules of the batch, or a result of `listIndexedPending`
+   */
+  markApplied(rules: readonly ErasureRule[]): void {
+    // A rule of the batch may be pending again.
+    if (rules === this.batch?.rules) {
+      this.batch = undefined;
+      return;
+    }
+    const applied = new Set(rules);
+    for (const rule of this.#pendingRules) {
+      if (applied.has(rule)) this.#pendingRules.delete(rule);
+    }
+    if (this.batch?.rules.every((rule) => applied.has(rule))) this.batch = undefined;
   }
 
   /** Moves about `size` pending rules to `batch`, the indexed ones first. */

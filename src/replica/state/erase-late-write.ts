@@ -1,3 +1,4 @@
+import type { Cell } from '../../model/cell.ts';
 import type { Entry } from '../../model/entry.ts';
 import { isDeletable } from '../../model/ephemeral-keys.ts';
 import {
@@ -10,6 +11,7 @@ import {
 import type { IndexedRule } from '../../model/erasure/rule-index.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { stampMillis } from '../../model/timestamp.ts';
+import type { PutOp } from '../../model/write-op.ts';
 import type { Frame } from '../../protocol/frame/frame.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
@@ -47,6 +49,15 @@ export function eraseLateWrite(core: ReplicaCore, turn: Turn, bucket: BucketStat
     bucket.rules.markPending(rule);
     turn.emit({ kind: 'rulesPending', bucket });
   }
+}
+
+/** Returns the ops that apply the indexed rules to the stored writes of a key. */
+export function listRuleErasures(bucket: BucketState, cell: Cell): PutOp[] {
+  return cell.flatMap((entry) => {
+    const time = findLateTime(bucket, entry);
+    const rules = time === undefined ? NO_RULES : findRules(bucket, entry, time);
+    return rules.map((rule) => toErasureOp(entry.key, toErasure(rule)));
+  });
 }
 
 /** Returns the time of the write's oldest content, if any rule is later. */

@@ -40,7 +40,8 @@ export function findLeftover(
   // Each peer deletes an idempotency record by its own timer.
   if (kind === 'errors') return { kind, awaited: [], isHeld: false };
   const awaited = [...consent.announcements].filter(([, vector]) => !vector || !coversAll(vector, cell));
-  const isHeld = consent.holds.some((hold) => needsAny(hold, cell));
+  // No consumer reads a rule.
+  const isHeld = kind !== 'rules' && consent.holds.some((hold) => needsAny(hold, cell));
   return { kind, awaited: awaited.map(([peer]) => peer), isHeld };
 }
 

@@ -98,6 +98,7 @@ export class KvService implements Reads, EngineListener {
       now: ephemeral.clock,
       view: (bucket) => reads.reader.completeView(bucket),
       engine,
+      onLog: dependencies.onLog,
       whenOrdered: (bucket) => reads.whenOrdered(bucket),
       whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),

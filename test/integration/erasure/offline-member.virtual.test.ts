@@ -4,8 +4,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
+import { findInFiles } from '../../tools/find-in-files.ts';
+import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 import { Fixture, readTableSize } from '../ephemeral/fixture.ts';
+import { restore, saveBackup } from '../restore/fixture.ts';
 
 useVirtualTime();
 
@@ -196,3 +199,70 @@ test('the rules of a sharded bucket move with it', async () => {
   expect(await listKeys(successor, bucket)).toEqual(['max']);
   expect(await listKeys(shop, bucket)).toEqual(['max']);
 });
+
+test('after an erasure, a heal and compact, no file has the erased value or the rule', async () => {
+  const email = 'zoe.martin@example.org';
+  const street = '14 rue des Acacias';
+  const { office, shop, cut, heal } = await openPair();
+  const other = await open('other', [office]);
+  const write = async (id: string): Promise<void> => {
+    await shop.set(`order/${id}`, { street }, { tags: [email] });
+    await shop.set(`${email}/${id}`, street, { bucket: 'notes' });
+    await shop.sadd(email, street + id, { bucket: 'cards' });
+    await shop.incr(email, 4, { bucket: 'points' });
+  };
+  await write('shared');
+  await shop.set('order/kept', 'an order of another customer');
+  await cut();
+  await write('offline');
+  await tick();
+  await office.invalidate({ tag: email });
+  for (const bucket of ['points', 'cards', 'notes']) await office.clear({ bucket, prefix: email });
+  await sleep(OUTAGE_MS);
+  const { kept } = await office.compact();
+  expect(kept).toContainEqual(
+    expect.objectContaining({
+      bucket: 'default',
+      kind: 'rules',
+      waitingFor: [{ id: shop.id, name: 'shop' }],
+    }),
+  );
+  await heal();
+  for (const peer of [shop, office, other]) expect((await peer.compact()).kept).toEqual([]);
+  expect(findInFiles(fixture.folder, street)).toEqual([]);
+  expect(findInFiles(fixture.folder, email)).toEqual([]);
+  expect(findInFiles(fixture.folder, 'an order of another customer')).toHaveLength(3);
+});
+
+test('a cluster that is rebuilt from a backup keeps the rules', async () => {
+  const { office, cut } = await openPair();
+  await cut();
+  await office.set('zoe/address', 1);
+  const earlier = await saveBackup(office, fixture.folder);
+  await office.clear({ prefix: 'zoe/' });
+  const restoreFrom = await saveBackup(office, fixture.folder);
+  const rebuilt = await fixture.openWith(
+    { cluster: TEST_CLUSTER, dataDir: join(fixture.folder, 'rebuilt'), buckets: BUCKETS },
+    { restoreFrom },
+  );
+  expect(await readTableSize(rebuilt, 'invalidation_entries')).toBe(1);
+  // A restore is a later write.
+  await restore(rebuilt, earlier);
+  await waitForNoRules(rebuilt);
+  expect(await listKeys(rebuilt)).toEqual(['zoe/address']);
+});
+
+test.each(['lww', 'record', 'siblings', 'leader'] as const)(
+  'in a bucket of %s, the writes after clear stay at every peer',
+  async (policy) => {
+    const { office, shop } = await openPair();
+    await office.createBucket('orders', { policy });
+    const orders = office.bucket('orders');
+    await orders.set('a', { round: 1 });
+    await orders.clear({ all: true });
+    await orders.set('a', { round: 2 });
+    await shop.set('b', { round: 2 }, { bucket: 'orders' });
+    for (const peer of [office, shop]) await waitForNoRules(peer);
+    for (const peer of [office, shop]) expect(await listKeys(peer, 'orders')).toEqual(['a', 'b']);
+  },
+);

@@ -22,8 +22,7 @@ import { stampMillis } from '../../../model/timestamp.ts';
 import { getExpiry, hasValue, type WallClock } from '../../../model/ttl.ts';
 import type { WriteOp } from '../../../model/write-op.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
-import type { PendingRules } from '../../../replica/core/inputs-and-effects.ts';
-import { MAX_RULE_ENTRIES } from '../../../replica/state/bucket-rules.ts';
+import type { LogEvent, PendingRules } from '../../../replica/core/inputs-and-effects.ts';
 import type { StoreView } from '../../../replica/state/store-interface.ts';
 import type { Engine, ReadableState } from '../../../runtime/engine.ts';
 import { writeInParts } from '../writes/write-in-parts.ts';
@@ -35,6 +34,7 @@ const KEYS_PER_COMMIT = 1_000;
 /** The store in which `Invalidations` finds and deletes values. */
 export interface InvalidationStore {
   readonly now: WallClock;
+  readonly onLog: (event: LogEvent) => void;
   readonly engine: Pick<Engine, 'state' | 'bucket' | 'buckets' | 'peekStamp' | 'write' | 'enqueue'>;
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
@@ -168,9 +168,13 @@ export class Invalidations {
     try {
       for (const rule of rules) await this.#applyRule(bucket, rule);
       this.#store.engine.enqueue({ kind: 'rulesApplied', bucket, rules });
-    } catch {
-      // The copy does not serve, or the peer cannot write. The status reports either, and the replica retries.
+    } catch (thrown) {
+      // The replica delivers the batch again.
       this.#started.delete(rules);
+      // The copy does not serve, or the peer cannot write. The status reports either cause.
+      if (thrown instanceof RumeurError) return;
+      const { message, stack } = thrown as Error;
+      this.#store.onLog({ level: 'error', event: 'erasure-failed', message, fields: { stack } });
     }
   }
 
@@ -302,7 +306,7 @@ const toRange = (filter: RuleFilter): IndexRange => ({
 
 /** @throws RumeurError `LIMIT_REACHED` */
 function checkRoom({ name, rules }: BucketState): void {
-  if (rules.size < MAX_RULE_ENTRIES) return;
+  if (!rules.isFull) return;
   throw new RumeurError(
     'LIMIT_REACHED',
     `nothing was deleted: the bucket '${toUserName(name)}' keeps too many earlier calls of clear and invalidate for a member that has not received them`,
