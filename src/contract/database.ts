@@ -434,7 +434,8 @@ export interface Database extends KeyValueStore, Admin {
   /** Cluster-wide locks: `await db.locks.request('backup', async (lock) => ...)`. */
   readonly locks: Locks;
   /**
-   * Starts a transaction of checks and writes in one or more leader buckets. See docs/guides/transactions.md.
+   * Starts a transaction: writes in gossip buckets that one peer holds, or checks and writes in leader buckets.
+   * See docs/guides/transactions.md.
    *
    * ```ts
    * await db.atomic().check('ada', version, eu).incr('ada', -5, eu).incr('bob', 5, us).commit();

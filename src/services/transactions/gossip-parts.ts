@@ -104,15 +104,21 @@ function mayGetCopy({ placement }: Engine, stored: BucketName): boolean {
 /** @param reason set if waiting would not help */
 function createNotHeldError(engine: Engine, stored: BucketName, reason?: typeof NOT_HELD): RumeurError {
   const { name, shard = null } = parseStoredName(stored);
-  const holders = listHolders(engine, stored).map(({ id, name: peer, state }) => `${peer ?? id} (${state})`);
+  const holders = listHolders(engine, stored);
+  const states = holders.map(({ id, name: peer, state }) => `${peer ?? id} (${state})`);
   const problem = reason ? 'does not hold' : 'has no complete copy yet of';
   const advice = reason ? 'Use a peer that holds them all, or change their placement' : 'Retry';
   return new RumeurError(
     'BUCKET_UNAVAILABLE',
     `a transaction in gossip buckets needs all of them at one peer, but this peer ${problem} ${formatShard(name, shard)}`,
     {
-      hint: `nothing was written. ${advice}. Its holders are: ${holders.join(', ') || 'none is known'}`,
-      details: { ...reason, bucket: name, shard },
+      hint: `nothing was written. ${advice}. Its holders are: ${states.join(', ') || 'none is known'}`,
+      details: {
+        ...reason,
+        bucket: name,
+        shard,
+        holders: holders.map(({ id, name: peer }) => ({ id, name: peer })),
+      },
     },
   );
 }

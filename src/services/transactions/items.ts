@@ -30,7 +30,7 @@ import {
 export type ParsedItem = (VersionCheck | TransactionOp) & { readonly bucket: string | undefined };
 
 const FIELDS = {
-  bucket: textOption('a leader bucket; default: the option `bucket`'),
+  bucket: textOption('the bucket; default: the option `bucket`'),
   version: defineOption('checks that the key has this version, or is absent if it is null', () =>
     z.string().nullable(),
   ),

@@ -44,6 +44,7 @@ const FEATURES = [
   'view',
   'visible',
   'take',
+  'sales',
   'snapshot',
   'topics',
   'shared',
