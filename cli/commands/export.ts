@@ -55,7 +55,7 @@ export const command: CommandModule = {
       'config1 export backup.ndjson',
       'config1 export data.json --bucket default',
       'config1 export cities.csv --key id --prefix city:',
-      "config1 export orders.csv --key id --bucket 'def*'",
+      'config1 export orders.csv --key id --bucket "orders-*"',
       'config1 export - | grep city',
     ],
   },
