@@ -212,21 +212,20 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Deletes all keys in a range, 1,000 per commit, and returns how many were deleted. If the call fails, some
    * keys may already be deleted. `{ all: true }` deletes every key in the bucket. `{ dryRun: true }` counts
-   * the keys without deleting them. In an `lww` bucket it also deletes older writes in transit, like
-   * `invalidate`, and shares its rate limit.
+   * the keys without deleting them. Like `invalidate`, it also deletes the earlier writes that this peer has
+   * not received yet, including increments, set members and siblings.
    * @throws `ARGUMENT_INVALID` if the range is missing or empty and `all` is not set; the errors of `delete`
    */
   clear(range: KeyRange & ClearOptions): Promise<number>;
   /**
    * Deletes all values that match a tag, a prefix or a pattern (`*` matches any characters). The bucket must
    * have the `lww` or `leader` policy. The call deletes the versions that this peer currently stores, and
-   * also any earlier versions that reach this peer within a minute. A later or concurrent write at another
-   * peer survives.
+   * also the earlier writes of other members, whenever they arrive. A later write survives.
    *
    * A missing or empty filter, or the pattern `*`, requires `all: true`. `{ dryRun: true }` counts the values
    * without deleting them.
    * @returns the number of matching values that this peer stored
-   * @throws the errors of `delete`, and `RATE_LIMITED` after too many different invalidations within a minute
+   * @throws the errors of `delete`, and `LIMIT_REACHED` if a member has missed very many calls
    */
   invalidate(filter: BucketOption & InvalidateFilter & BulkDeleteOptions & VisibilityOption): Promise<number>;
   /**
