@@ -59,7 +59,7 @@ export type {
   WriteArrival,
   WriteId,
 } from './contract/schemas/diagnostics.ts';
-export type { InvalidateFilter } from './contract/wildcard-pattern.ts';
+export type { InvalidateFilter } from './model/base/wildcard-pattern.ts';
 export type * from './contract/types/buckets.ts';
 export type {
   BucketDetails,

@@ -10,7 +10,7 @@ import {
   SOME_KEY,
 } from '../../src/model/security/grant.ts';
 import type { Connection } from '../../src/client/connection.ts';
-import { createBucketFilter } from '../../src/contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../../src/model/base/wildcard-pattern.ts';
 import { MAX_CATCH_UP_STEP_MS } from '../../src/contract/limits.ts';
 import type { LackingPeer } from '../../src/contract/schemas/status.ts';
 import type { BucketListing } from '../../src/contract/operations/operation-map.ts';

@@ -1,6 +1,6 @@
 /** The loads of `getOrSet` that have not ended. Each method that deletes keys must call `discardLoads`. */
 import type { BucketOption, GetOrSetOptions } from '../contract/types/options.ts';
-import type { InvalidateFilter } from '../contract/wildcard-pattern.ts';
+import type { InvalidateFilter } from '../model/base/wildcard-pattern.ts';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
 import type { CallGuard } from './call-guard.ts';
 import type { DatabaseSession, Lifetime } from './lifetime.ts';

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.ts';
 import type { ParsedConnector } from '../contract/connectors/definition.ts';
-import { createBucketFilter } from '../contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../model/base/wildcard-pattern.ts';
 import { tryParseJson } from '../model/base/is-json.ts';
 
 const position = z.object({

@@ -2,7 +2,7 @@
 import { hash, randomUUID } from 'node:crypto';
 import { waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
 import type { Database } from '../contract/database.ts';
-import { createBucketFilter } from '../contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../model/base/wildcard-pattern.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { toUserName } from '../model/placement/stored-names.ts';
 import type {

@@ -1,5 +1,5 @@
 import { waitAtMost } from '../plumbing/async/abort.ts';
-import { createBucketFilter } from '../contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../model/base/wildcard-pattern.ts';
 import { raiseFloor } from '../contract/cursor-floor.ts';
 import { formatWriteError } from '../contract/types/health.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';

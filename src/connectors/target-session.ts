@@ -1,5 +1,5 @@
 import { unlessAborted, waitAtMost, whenAborted } from '../plumbing/async/abort.ts';
-import { createBucketFilter } from '../contract/wildcard-pattern.ts';
+import { createBucketFilter } from '../model/base/wildcard-pattern.ts';
 import type { Database } from '../contract/database.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import type { ParsedConnector } from '../contract/connectors/definition.ts';

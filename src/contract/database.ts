@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public interfaces that `Peer` (embedded) and `connect` (remote) both implement. */
 import type { Admin } from './admin.ts';
-import type { InvalidateFilter } from './wildcard-pattern.ts';
+import type { InvalidateFilter } from '../model/base/wildcard-pattern.ts';
 import type { BucketInfo } from './schemas/status.ts';
 import type { Locks } from './types/locks.ts';
 import type {

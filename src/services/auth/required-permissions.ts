@@ -12,7 +12,7 @@ import { toUserName } from '../../model/placement/stored-names.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import type { Action, Resource } from '../../contract/operation.ts';
 import { getBucket, type Options } from '../../contract/shared-options.ts';
-import { getCommonPrefix } from '../../contract/wildcard-pattern.ts';
+import { getCommonPrefix } from '../../model/base/wildcard-pattern.ts';
 import type { Services } from '../services.ts';
 
 /** An operation that a caller wants to run. */

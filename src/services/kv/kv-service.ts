@@ -1,6 +1,6 @@
 import { parseWriteOptions, resolveExpiry, withIdempotencyKey } from '../../contract/shared-arguments.ts';
 import { andThen, type MaybePromise } from '../../plumbing/async/maybe-promise.ts';
-import type { InvalidateFilter } from '../../contract/wildcard-pattern.ts';
+import type { InvalidateFilter } from '../../model/base/wildcard-pattern.ts';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.ts';
 import type {
   CountRange,

@@ -1,4 +1,4 @@
-import { createMatcher } from '../../contract/wildcard-pattern.ts';
+import { createMatcher } from '../../model/base/wildcard-pattern.ts';
 import type { TopicMessage } from '../../contract/types/watch-and-topic-events.ts';
 import type { RumeurError } from '../../model/base/errors.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';

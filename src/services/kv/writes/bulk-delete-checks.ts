@@ -7,7 +7,7 @@
 import type { BulkDeleteOptions } from '../../../contract/types/options.ts';
 import { invalidArgument } from '../../../model/base/errors.ts';
 import type { OptionalFields } from '../../../contract/shared-arguments.ts';
-import type { InvalidateFilter } from '../../../contract/wildcard-pattern.ts';
+import type { InvalidateFilter } from '../../../model/base/wildcard-pattern.ts';
 import type { Services } from '../../services.ts';
 import { checkKeyPart } from '../../../contract/key-value-validation.ts';
 

@@ -1,1 +1,0 @@
-export * from '../model/base/wildcard-pattern.ts';
