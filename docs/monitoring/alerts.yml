@@ -44,11 +44,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Other peers cannot reach a peer, so no writes replicate to or from it
-          action: Run getPeers to find it. Start it, or repair the network. If it is gone for good, run decommission <id>.
-          runbook: docs/guides/troubleshooting.md#deleted-keys-still-use-space
+          action: Run getPeers, which names it and shows up to when its writes have arrived. Start it, or repair the network. If it is gone for good, run decommission <id>.
+          runbook: docs/guides/troubleshooting.md#a-peer-is-unreachable
 
       - alert: RumeurOutOfSync
-        expr: rumeur_in_sync == 0
+        expr: rumeur_in_sync == 0 unless on (job, instance) rumeur_peers{state="down"} > 0
         for: 10m
         labels: { severity: warning }
         annotations:

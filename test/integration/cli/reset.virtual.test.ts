@@ -11,7 +11,7 @@ import {
 import { dirname, join } from 'node:path';
 import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.ts';
 import { openShared } from '../../../src/index.ts';
-import { describeAbsentPeer } from '../../../src/model/base/absent-peer-hints.ts';
+import { OFFLINE_HINT } from '../../../src/model/base/absent-peer-hints.ts';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
@@ -91,12 +91,12 @@ test('with a config, deletes only that peer, and lets a decommissioned peer join
   const two = await start('two', { peers: [one.url] });
   await cluster.converged();
   await two.kill('SIGTERM');
-  await eventually('status has the hint', async () =>
-    (await one.cli('status')).stdout.includes(`decommission -- ${two.id}`),
+  await eventually('the remaining peer is offline', async () =>
+    (await one.cli('status')).stdout.includes('offline, none of 1'),
   );
   const { stdout } = await one.cli('status', '--cluster', '--json');
   const [headline] = runHealthChecks(JSON.parse(stdout) as ClusterStatus);
-  expect(headline.hint).toBe(describeAbsentPeer(two.id));
+  expect(headline.hint).toBe(OFFLINE_HINT);
   expect(await one.cli('decommission', 'two')).toMatchObject({ code: 0 });
   await two.start();
   await eventually('the log names the command', () => two.log.includes(`${two.config} reset ${ACCEPT}`));

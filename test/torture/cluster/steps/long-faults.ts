@@ -4,6 +4,7 @@ import { readRoles } from '../availability.ts';
 import { type RunContext, ViolationFound, waitUntilStable } from '../checkpoint.ts';
 import { LEADER_BUCKET, ONE_VOTER_BUCKET } from '../plan.ts';
 import { checkBucket } from '../promises/buckets.ts';
+import { checkCompleteness } from '../promises/completeness.ts';
 import { checkConflicts } from '../promises/conflicts.ts';
 import { checkHeldLock } from '../promises/locks.ts';
 import { checkMetadata } from '../promises/metadata.ts';
@@ -74,6 +75,7 @@ async function prepareChecks(split: Split): Promise<FaultCheck[]> {
     ...(await checkSessions(split)),
     ...(await Promise.all(split.buckets.map((bucket) => checkMetadata(split, bucket)))),
     services.checkHealth(split),
+    checkCompleteness(split),
     services.checkTopic(split),
     await services.checkAccess(split),
     await services.checkClusterClient(split),
