@@ -29,6 +29,11 @@ const CONFIG = {
   log: { level: 'error' },
   buckets: { lww: { policy: 'lww' }, record: { policy: 'record' } },
 } as const;
+/** The writers share one process. They would take its pauses for a stall, and wait for each other. */
+const WRITER_BUCKETS = {
+  lww: { policy: 'lww', acks: 1, consistency: 'stale' },
+  record: { policy: 'record', acks: 1, consistency: 'stale' },
+} as const;
 
 const options = new Command('npm run bench -- records')
   .description('Measures get, patch and the stored bytes of records, against the same objects in lww.')
@@ -131,13 +136,13 @@ async function measureSizes(peers: readonly Peer[], fields: number): Promise<str
   const key = toKey(fields);
   const bucket = 'record';
   await first.set(key, buildObject(fields), { bucket });
-  await first.whenSynced();
+  await first.whenSynced({ timeoutMs: 60_000 });
   const created = await compareSizes(first, 'after set', fields);
   const writerIds = new Set<string>();
   const runWriter = async (peer: Peer, position: number): Promise<void> => {
     for (let n = position; n < PATCHES; n += WRITERS) {
       const field = buildField(random.integer(0, fields - 1), 1000 + n);
-      const { version } = await peer.patch(key, field, { bucket, acks: 1 });
+      const { version } = await peer.patch(key, field, { bucket });
       writerIds.add(parseDotWriterId(version));
     }
   };
@@ -162,7 +167,8 @@ const peers: Peer[] = [];
 try {
   for (let i = 0; i < WRITERS; i++) {
     const seeds = peers.slice(0, 1).map(({ port }) => port);
-    peers.push(await Peer.open({ ...CONFIG, name: `writer${i}`, storage: 'memory', peers: seeds }));
+    const own = { name: `writer${i}`, storage: 'memory', peers: seeds, buckets: WRITER_BUCKETS } as const;
+    peers.push(await Peer.open({ ...CONFIG, ...own }));
   }
   await Promise.all(peers.map((peer) => peer.whenSynced()));
   const sizeRows: string[][] = [];

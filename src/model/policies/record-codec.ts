@@ -127,7 +127,13 @@ export function parseRecord({ value, meta }: Entry): StoredRecord | undefined {
 }
 
 /** Returns the state of an entry, or `undefined` if it is neither a record nor the tombstone of one. */
-export function readState(entry: Entry): RecordState | undefined {
+export const readState = (entry: Entry): RecordState | undefined =>
+  states.getOrInsertComputed(entry, parseState);
+
+/** One arrival compares each entry of a cell with the new one, and merges them before and after. */
+const states = new WeakMap<Entry, RecordState | undefined>();
+
+function parseState(entry: Entry): RecordState | undefined {
   if (!hasValue(entry)) return parseDeletes(entry.meta?.deletes);
   const record = parseRecord(entry);
   if (!record) return undefined;
@@ -164,6 +170,9 @@ export const toRegisterText = (value: unknown): string | null =>
 
 const fromRegister = ({ text }: Register): unknown => (text === null ? undefined : tryParseJson(text));
 
+export const toMeta = ({ expiry, tags }: RecordContent): EntryMeta | undefined =>
+  buildMeta(fromRegister(expiry) as number | undefined, fromRegister(tags) as string[] | undefined);
+
 /** A missing time means the creation, so this drops the empty times from the end of `times`. */
 export function joinTimes(times: string[]): string {
   while (times.at(-1) === '') times.pop();
@@ -194,6 +203,6 @@ export function toStoredRecord({ deletedAt, deletedUpTo }: Deletes, content: Rec
     removals,
     expiryTime: expiry.time,
     tagsTime: tags.time,
-    meta: buildMeta(fromRegister(expiry) as number | undefined, fromRegister(tags) as string[] | undefined),
+    meta: toMeta(content),
   };
 }

@@ -55,9 +55,6 @@ const pickNewer = (a: Register, b: Register): Register => (isNewer(b, a) ? b : a
 export const getField = ({ fields, forgottenUpTo }: RecordContent, name: string): Register =>
   fields.get(name) ?? { text: null, time: forgottenUpTo };
 
-const listNames = (a: RecordContent, b: RecordContent): ReadonlySet<string> =>
-  new Set([...a.fields.keys(), ...b.fields.keys()]);
-
 /** Whether `earlier` adds nothing to `later`. The relation is transitive. */
 export function includesState(later: RecordState, earlier: RecordState): boolean {
   if (later.deletedAt < earlier.deletedAt || later.deletedUpTo < earlier.deletedUpTo) return false;
@@ -74,10 +71,8 @@ function includesContent(later: RecordContent, earlier: RecordContent): boolean 
   if (later.lastCreatedAt < earlier.lastCreatedAt) return false;
   if (later.forgottenUpTo < earlier.forgottenUpTo) return false;
   if (isNewer(earlier.expiry, later.expiry) || isNewer(earlier.tags, later.tags)) return false;
-  for (const name of listNames(later, earlier)) {
-    if (isNewer(getField(earlier, name), getField(later, name))) return false;
-  }
-  return true;
+  const isNewerInEarlier = (name: string): boolean => isNewer(getField(earlier, name), getField(later, name));
+  return !earlier.fields.keys().some(isNewerInEarlier) && !later.fields.keys().some(isNewerInEarlier);
 }
 
 /** Returns the state that readers see. It includes each of `states`. */
@@ -123,7 +118,10 @@ function hasExpiredBefore({ expiry, lastCreatedAt }: RecordContent, time: Record
 /** @param b was not created before `a` */
 function mergeContents(a: RecordContent, b: RecordContent): RecordContent {
   const fields = new Map<string, Register>();
-  for (const name of listNames(a, b)) fields.set(name, pickNewer(getField(a, name), getField(b, name)));
+  for (const [name, register] of a.fields) fields.set(name, pickNewer(register, getField(b, name)));
+  for (const [name, register] of b.fields) {
+    if (!a.fields.has(name)) fields.set(name, pickNewer(getField(a, name), register));
+  }
   return {
     createdAt: a.createdAt,
     lastCreatedAt: maxTime(a.lastCreatedAt, b.lastCreatedAt),

@@ -49,7 +49,7 @@ import {
   toChanges,
   touchRecord,
 } from './record-writes.ts';
-import { mergeCell, resolveRecord } from './resolve-record.ts';
+import { mergeCell, readStates, resolveRecord } from './resolve-record.ts';
 
 const MAX_BYTES_PER_CHARACTER = 3;
 
@@ -208,7 +208,7 @@ function prepareInvalidation(
 
 /** Also merges the remaining records. */
 function deleteCreatedUpTo(write: RecordWrite, time: RecordTime): WriteContent | undefined {
-  const states = write.cell.flatMap((entry) => readState(entry) ?? []);
+  const states = readStates(write.cell);
   const isNew = states.every(({ deletedAt }) => deletedAt < time);
   if (!isNew && write.cell.length <= 1) return undefined;
   const state = mergeStates([...states, deleteState(NO_RECORD, time)]);

@@ -8,8 +8,8 @@ import type { EntryMeta } from '../entry-metadata.ts';
 import type { Stamp } from '../timestamp.ts';
 import { hasValue } from '../ttl.ts';
 import { dotToText } from '../vector/dot.ts';
-import { readState, stripHeader, toStoredRecord } from './record-codec.ts';
-import { mergeStates, type RecordState } from './record-state.ts';
+import { readState, stripHeader, toMeta, toStoredRecord } from './record-codec.ts';
+import { mergeStates, type RecordContent, type RecordState } from './record-state.ts';
 
 /** A stored entry without the header of its value. Like the entry, it reads from the disk only on demand. */
 class RecordEntry implements Entry {
@@ -52,8 +52,9 @@ class RecordEntry implements Entry {
   }
 }
 
-export const mergeCell = (cell: Cell): RecordState =>
-  mergeStates(cell.flatMap((entry) => readState(entry) ?? []));
+export const readStates = (cell: Cell): RecordState[] => cell.flatMap((entry) => readState(entry) ?? []);
+
+export const mergeCell = (cell: Cell): RecordState => mergeStates(readStates(cell));
 
 export function resolveRecord(cell: Cell): Cell {
   const newest = cell.at(-1);
@@ -63,11 +64,28 @@ export function resolveRecord(cell: Cell): Cell {
   return [new RecordEntry(newest)];
 }
 
+const NO_FIELDS: RecordContent['fields'] = new Map();
+
+const omitFields = (state: RecordState): RecordState =>
+  state.content ? { ...state, content: { ...state.content, fields: NO_FIELDS } } : state;
+
+/** It merges the fields only on demand, because most listeners of a change need only the TTL and the tags. */
 function combineEntries(cell: Cell, { key, writerId, seq, stamp }: Entry): Entry {
-  const state = mergeCell(cell);
-  if (!state.content) return sealEntry({ key, writerId, seq, stamp, value: null });
-  const { json, meta } = toStoredRecord(state, state.content);
+  const states = readStates(cell);
+  const { content } = mergeStates(states.map(omitFields));
+  if (!content) return sealEntry({ key, writerId, seq, stamp, value: null });
   // An older write can arrive and change the object. The version must change with it, or `ifVersion` would pass.
   const combinedId = digestToHex(cell.map(dotToText).join()).slice(0, writerId.length) as WriterId;
-  return sealEntry({ key, writerId: combinedId, seq, stamp, value: json, meta });
+  const entry = sealEntry({ key, writerId: combinedId, seq, stamp, value: '{}', meta: toMeta(content) });
+  let json: string | undefined;
+  const readValue = (): string => {
+    json ??= mergeObjects(states);
+    return json;
+  };
+  return Object.defineProperty(entry, 'value', { get: readValue });
+}
+
+function mergeObjects(states: readonly RecordState[]): string {
+  const state = mergeStates(states);
+  return toStoredRecord(state, state.content as RecordContent).json;
 }
