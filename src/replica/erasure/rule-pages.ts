@@ -14,7 +14,7 @@ const ENTRIES_PER_PAGE = 256;
 /** No later page takes over one of this length. A single rule is shorter. */
 const FULL_PAGE_BYTES = 32 * 2 ** 10;
 /** A page takes over no further entry at this length. */
-const MAX_PAGE_BYTES = 128 * 2 ** 10;
+const MAX_RULE_PAGE_BYTES = 128 * 2 ** 10;
 
 /** Adds an entry that this peer has written to its next page. */
 export function addToOpenPage(rules: BucketRules, source: RuleSource): void {
@@ -22,14 +22,14 @@ export function addToOpenPage(rules: BucketRules, source: RuleSource): void {
     rules.openPage = undefined;
     return;
   }
-  rules.openPage ??= { first: source, sources: [] };
+  rules.openPage ??= { first: source, sources: [], bytes: 0 };
   rules.openPage.sources.push(source);
+  rules.openPage.bytes += source.bytes;
 }
 
 export function isPageDue({ openPage }: BucketRules): boolean {
   if (!openPage) return false;
-  if (openPage.sources.length >= ENTRIES_PER_PAGE) return true;
-  return openPage.sources.reduce((sum, { bytes }) => sum + bytes, 0) >= MAX_PAGE_BYTES / 2;
+  return openPage.sources.length >= ENTRIES_PER_PAGE || openPage.bytes >= 2 * FULL_PAGE_BYTES;
 }
 
 export function readRules(turn: Turn, bucket: BucketState, { key }: RuleSource): readonly ErasureRule[] {
@@ -43,6 +43,7 @@ export function writePage(core: ReplicaCore, turn: Turn, bucket: BucketState): v
   if (!openPage) return;
   const { sources } = openPage;
   openPage.sources = [];
+  openPage.bytes = 0;
   for (let start = 0; start < sources.length;) {
     const part = takePart(sources, start);
     start += part.length;
@@ -56,7 +57,7 @@ export function writePage(core: ReplicaCore, turn: Turn, bucket: BucketState): v
 /** One turn can add any number of entries, but a page must fit in a message. */
 function takePart(sources: readonly RuleSource[], start: number): RuleSource[] {
   let end = start;
-  for (let bytes = 0; end < sources.length && bytes < MAX_PAGE_BYTES; end++) {
+  for (let bytes = 0; end < sources.length && bytes < MAX_RULE_PAGE_BYTES; end++) {
     bytes += (sources[end] as RuleSource).bytes;
   }
   return sources.slice(start, end);

@@ -47,7 +47,7 @@ export class BucketRules {
   revision = 0;
   batch: RuleBatch | undefined;
   /** The entries that this peer has written, and will replace by its next page. */
-  openPage: { readonly first: RuleSource; sources: RuleSource[] } | undefined;
+  openPage: { readonly first: RuleSource; sources: RuleSource[]; bytes: number } | undefined;
   readonly #pendingRules = new Set<Rule>();
   /** The pending entries that must be read from the store. */
   readonly #pendingSources = new Set<RuleSource>();
