@@ -92,7 +92,7 @@ export class MissingKeyWriter implements BulkWriter<WholeKey> {
 
   async #restore(records: readonly ImportRecord[]): Promise<RestoreReport> {
     const entries = records.map((record) => this.#toEntry(record));
-    const options = { bucket: this.#bucket, prefix: findCommonPrefix(records) };
+    const options = { bucket: this.#bucket, prefix: findCommonPrefix(records), imported: true };
     const { value } = await this.#client.call('restore', entries, options);
     return value.outcomes;
   }

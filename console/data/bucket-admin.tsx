@@ -55,7 +55,7 @@ const TtlField = ({ ttlMs }: Pick<BucketDetails, 'ttlMs'>): VNode => (
       placeholder="none"
       defaultValue={ttlMs && ttlMs / SECOND_MS}
     />
-    <small>It applies to the later writes that name no TTL.</small>
+    <small>It applies to the later writes that have no TTL.</small>
   </label>
 );
 

@@ -240,7 +240,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   checkRestore: Call<[], Shared<'bucket' | 'prefix' | 'timeoutMs'>, RestoreCheck>;
   restore: Call<
     [entries: readonly RestoreEntry[]],
-    Shared<'bucket' | 'prefix' | 'dryRun'> & { source?: string; replace?: boolean },
+    Shared<'bucket' | 'prefix' | 'dryRun'> & { source?: string; replace?: boolean; imported?: boolean },
     RestoreResult
   >;
   prune: Call<

@@ -14,7 +14,8 @@ function toProtocol18Options(name: string, options: Options): Options {
   const traits = findTraits(name);
   if (!traits?.isWrite) return options;
   const { consistency: _consistency, acks, ttlMs, ...others } = options;
-  // Such a peer knows no default TTL, so its values are permanent without the option.
+  // Such a peer knows no default TTL, so it needs neither `never` nor `imported`.
+  Reflect.deleteProperty(others, 'imported');
   const rest = ttlMs === undefined || ttlMs === 'never' ? others : { ...others, ttlMs };
   const takesAcks = traits.defaults === 'acks' || name === 'clear';
   return takesAcks && acks !== undefined && acks !== 1 ? { ...rest, acks } : rest;

@@ -116,6 +116,9 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
         'the stored name of the bucket in the backup. The `totals` of counters apply only to that bucket',
       ),
       replace: flagOption('also replace the values that differ', { destructive: true }),
+      imported: flagOption(
+        "the entries come from an import, so those without `expiresAt` take the bucket's default TTL",
+      ),
       dryRun: DRY_RUN,
     },
     output: ({ reply, count }) => reply(buildResultSchema(count)),

@@ -15,6 +15,12 @@ interface KeyPlan {
   readonly ops?: readonly LocalOp[];
 }
 
+interface PlanMode {
+  readonly replace: boolean;
+  /** Whether the caller gives the bucket's default TTL to an entry without an expiry. It then equals any expiry. */
+  readonly takesDefaultTtl: boolean;
+}
+
 /** A write with this context replaces nothing, so it becomes a sibling of the earlier writes. */
 const EMPTY_CONTEXT: WriteContext = { dots: new VersionVector(), stamp: STAMP_ZERO };
 
@@ -27,7 +33,7 @@ export function planKey(
   policy: Policy,
   cell: Cell,
   wanted: readonly RestoreEntry[],
-  replace: boolean,
+  { replace, takesDefaultTtl }: PlanMode,
   now: ReadClock,
 ): KeyPlan | undefined {
   const visible = filterVisible(policy.resolve(cell), now);
@@ -43,7 +49,8 @@ export function planKey(
     return { outcome: 'created', ops: toOps(policy, wanted, { ifVersion: null }) };
   }
   const isUnchanged =
-    current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i]));
+    current.length === wanted.length &&
+    current.every((entry, i) => isEqual(entry, wanted[i] as RestoreEntry, takesDefaultTtl));
   if (isUnchanged) return { outcome: 'unchanged' };
   if (!replace) return { outcome: 'exists' };
   // If the first write wins, no later write can change the key.
@@ -59,8 +66,11 @@ export function planKey(
   return { outcome: 'replaced', ops: [{ ...remove, deletesOldTotalsOnly: true }, ...ops] };
 }
 
-const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>
-  a.value === b?.value && a.expiresAt === b.expiresAt && JSON.stringify(a.tags) === JSON.stringify(b.tags);
+function isEqual(current: RestoreEntry, wanted: RestoreEntry, takesDefaultTtl: boolean): boolean {
+  const hasAnyExpiry = takesDefaultTtl && wanted.expiresAt === undefined;
+  if (!hasAnyExpiry && current.expiresAt !== wanted.expiresAt) return false;
+  return current.value === wanted.value && JSON.stringify(current.tags) === JSON.stringify(wanted.tags);
+}
 
 function toOps(policy: Policy, entries: readonly RestoreEntry[], condition?: { ifVersion: null }): LocalOp[] {
   return entries.map(({ key, value, expiresAt, tags, totals = [] }, index) => {

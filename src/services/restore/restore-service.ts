@@ -14,6 +14,7 @@ import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { StoreView } from '../../replica/state/store-interface.ts';
 import type { KvDependencies } from '../kv/engines/bucket-engine.ts';
 import type { KvService } from '../kv/kv-service.ts';
+import { applyDefaultTtl } from '../kv/writes/default-ttl.ts';
 import { writeInParts } from '../kv/writes/write-in-parts.ts';
 import {
   type RestoreCheck,
@@ -40,6 +41,7 @@ interface RestoreOptions {
   readonly through?: string;
   readonly source?: string;
   readonly replace?: boolean;
+  readonly imported?: boolean | undefined;
   readonly dryRun?: boolean;
 }
 
@@ -177,22 +179,29 @@ export class RestoreService {
   /** Compares the selected keys with the store, and commits the difference. */
   async #apply(
     bucket: BucketState,
-    { replace = false, dryRun = false }: RestoreOptions,
+    { replace = false, imported = false, dryRun = false }: RestoreOptions,
     select: (view: StoreView) => Selection,
   ): Promise<RestoreResult> {
-    const { kv, reads, ephemeral } = this.#peer;
+    const { engine, kv, reads, ephemeral } = this.#peer;
     const { name, policy } = bucket;
+    const takesDefaultTtl = imported && engine.placement.getDefaultTtl(name) !== undefined;
     const submit = (): Submitted => {
       const view = reads.reader.completeView();
       const { wanted, ...cursor } = select(view);
       const outcomes: RestoreReport = {};
       const groups: (readonly LocalOp[])[] = [];
       for (const [key, entries] of wanted) {
-        const plan = planKey(policy, view.get(name, key), entries, replace, ephemeral.clock);
+        const plan = planKey(
+          policy,
+          view.get(name, key),
+          entries,
+          { replace, takesDefaultTtl },
+          ephemeral.clock,
+        );
         if (plan) addOutcome(outcomes, plan.outcome, [key]);
         if (!plan?.ops) continue;
         for (const entry of entries) checkMissingTotals(bucket, entry);
-        groups.push(plan.ops);
+        groups.push(takesDefaultTtl ? applyDefaultTtl(engine, name, plan.ops) : plan.ops);
       }
       const written = dryRun ? undefined : writeInParts(groups, (part) => this.#commit(bucket, part.flat()));
       return { result: { outcomes, ...cursor }, written };

@@ -7,8 +7,10 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { RawPeer } from '../../tools/raw-peer.ts';
+import { cli } from '../../tools/test-peer.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { restore, saveBackup } from '../restore/fixture.ts';
 
 useVirtualTime();
 
@@ -196,6 +198,43 @@ test('a bucket that is created again does not inherit it', async () => {
   await peer.createBucket('data', { ttlMs: HOUR_MS });
   await peer.deleteBucket('data');
   expect(await peer.createBucket('data')).not.toHaveProperty('ttlMs');
+});
+
+test('a restore keeps the stored expiry, and a rebuild keeps the default', async () => {
+  const peer = await fixture.open('a');
+  await peer.createBucket('data', { ttlMs: 5 * HOUR_MS });
+  await peer.set('never', 1, { bucket: 'data', ttlMs: 'never' });
+  await peer.set('own', 1, { bucket: 'data', ttlMs: HOUR_MS });
+  const backup = await saveBackup(peer, fixture.folder);
+  await peer.clear({ bucket: 'data', all: true });
+  await restore(peer, backup);
+  expect(await readHours(peer, 'never')).toBe('never');
+  expect(await readHours(peer, 'own')).toBe(1);
+  await peer.close();
+  const rebuilt = await fixture.open('b', {}, { restoreFrom: backup });
+  await rebuilt.set('new', 1, { bucket: 'data' });
+  expect(await readHours(rebuilt, 'new')).toBe(5);
+});
+
+test('the command line and HTTP set it, and opt out of it', async () => {
+  const peer = await fixture.open('a');
+  const run = (...args: string[]) => cli(['--url', peer.url, ...args]);
+  await run('bucket', 'create', 'data', '--ttl', '5h');
+  expect((await run('bucket', 'show', 'data')).stdout).toContain('default TTL 5 h');
+  const file = fixture.write('rows.ndjson', '{"key":"imported","value":1}\n');
+  await run('import', file, '--bucket', 'data');
+  expect(await run('import', file, '--bucket', 'data')).toMatchObject({
+    code: 0,
+    stderr: expect.not.stringContaining('differ'),
+  });
+  await run('set', 'command', '1', '--ttl', 'never', '--bucket', 'data');
+  await fetch(`${peer.url}/buckets/data?ttl=7200`, { method: 'PUT' });
+  await fetch(`${peer.url}/key/request?bucket=data`, { method: 'PUT', body: 'x' });
+  await fetch(`${peer.url}/key/never?bucket=data&ttl=never`, { method: 'PUT', body: 'x' });
+  expect(await readHours(peer, 'imported')).toBe(5);
+  expect(await readHours(peer, 'command')).toBe('never');
+  expect(await readHours(peer, 'request')).toBe(2);
+  expect(await readHours(peer, 'never')).toBe('never');
 });
 
 test('an ephemeral key does not take it', async () => {

@@ -23,7 +23,7 @@ function start(size = 3) {
     backUp: (peer: number) => toRestoreEntries(counter, readCell(peer).filter(isPermanent), readCell(peer)),
     restore(peer: number, backup: readonly RestoreEntry[] = BACKUP): void {
       const replace = true;
-      const plan = planKey(counter, readCell(peer), backup, replace, Date.now);
+      const plan = planKey(counter, readCell(peer), backup, { replace, takesDefaultTtl: false }, Date.now);
       for (const op of plan?.ops ?? []) world.write(at(peer), op);
     },
   };

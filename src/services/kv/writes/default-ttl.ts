@@ -11,7 +11,7 @@ type AnyOp = RawWriteOp | SetMembersOp | TransactionOp;
 
 /**
  * Gives the bucket's default TTL to each op that names none. Every write of a client passes here, at the peer that
- * executes or coordinates it, after its own TTL has become `expiresAt`. A restore does not.
+ * executes or coordinates it, after its own TTL has become `expiresAt`. A restore from a backup does not.
  * @returns `ops` itself if the bucket has no default
  * @throws RumeurError `INVALID_STATE` while a peer of the cluster would ignore the default
  */
