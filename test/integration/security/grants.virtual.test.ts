@@ -131,6 +131,7 @@ const MATRIX: readonly Row[] = [
   ['R', ['nodeSummary'], 'GET /node-summary'],
   ['R', ['trace', DOT, carts], `GET /trace/${DOT}`],
   ['', ['clients'], 'GET /clients'],
+  ['', ['compact'], 'POST /compact'],
   ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
   ['', ['removePeer', 'unknown'], 'DELETE /peers/unknown?evict=true'],
   ['', ['fault', {}], 'POST /fault', {}],

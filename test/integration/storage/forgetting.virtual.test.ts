@@ -10,7 +10,7 @@ import { eventually } from '../../tools/eventually.ts';
 import { findInFiles } from '../../tools/find-in-files.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
-import { waitUntilLinked } from '../../tools/wait-until-linked.ts';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.ts';
 
 useVirtualTime();
 
@@ -155,6 +155,23 @@ describe('while a member is offline', () => {
       expect(await returned.has('k', { bucket: 'data' })).toBe(false);
     },
   );
+});
+
+test('a member that returns applies an invalidation first, and keeps no filter', async () => {
+  const [a, b] = await openCluster(['a', 'b']);
+  await a.close();
+  await b.set('order', SECRET, { tags: [SECRET_KEY] });
+  await b.close();
+  const office = await fixture.open('a');
+  await office.invalidate({ tag: SECRET_KEY });
+  expect((await office.compact()).kept).toMatchObject([{ kind: 'rules', waitingFor: [{ name: 'b' }] }]);
+  const shop = await fixture.open('b', { peers: [office.url] });
+  await eventually('the peers are linked', () => isLinked(shop, office));
+  for (const peer of [shop, office]) {
+    expect((await peer.compact()).kept).toEqual([]);
+    expect(find(peer, SECRET)).toEqual([]);
+    expect(find(peer, SECRET_KEY)).toEqual([]);
+  }
 });
 
 test('a renewal that lost against a later write leaves no copy of the value', async () => {

@@ -85,6 +85,22 @@ describeWithDisk('a full disk', () => {
     await expectRecovery(peer, { less: () => disk.fill(400_000), more: () => disk.release() });
   });
 
+  test('compact refuses to fill the disk, and the peer keeps writing', async () => {
+    const disk = mountDisk();
+    const peer = await cluster.start('one', { port: 0, dataDir: `${disk.path}/data` });
+    await peer.value(
+      'setMany',
+      Array.from({ length: 40 }, (_, i) => [`k${i}`, VALUE]),
+    );
+    disk.fill(500_000);
+    const socket = await peer.socket();
+    expect((await call(socket, 'compact')).error).toMatchObject({ code: 'DISK_FULL' });
+    expect(await call(socket, 'set', 'later', 1)).toMatchObject({ ok: true });
+    disk.release();
+    expect(await call(socket, 'compact')).toMatchObject({ ok: true });
+    expect(await listKeys(peer)).toHaveLength(41);
+  });
+
   test('the peer stays readable and reports why writes fail, even after a restart', async () => {
     const disk = mountDisk();
     const peer = cluster.configure('one', { port: 0, dataDir: `${disk.path}/data` });

@@ -36,6 +36,7 @@ const ACTIONS = [
   'change-bucket',
   'delete-bucket',
   'recreate-bucket',
+  'compact',
   'back-up',
   'restore',
   'restore-old',

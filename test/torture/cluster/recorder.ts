@@ -55,6 +55,8 @@ export class HistoryRecorder {
   isHealthy = false;
   /** True once a data directory was moved. A leader bucket with one or two voters then recovers its quorum. */
   hasMovedDirectory = false;
+  /** True once a peer was compacted. After its restart, it no longer knows the earlier deletes. */
+  hasCompacted = false;
 
   log(text: string): void {
     this.history.push(`${new Date().toISOString()} ${text.slice(0, MAX_LINE_LENGTH)}`);

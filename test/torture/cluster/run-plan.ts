@@ -21,6 +21,7 @@ import { deploy } from './steps/deploy.ts';
 import { BEGIN_FAULT } from './steps/faults.ts';
 import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.ts';
 import { race, restartLeader } from './steps/long-faults.ts';
+import { compact } from './steps/forgetting.ts';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.ts';
 import * as peerActions from './steps/peer-actions.ts';
 import { prepareTakeover, runTakeover } from './steps/takeovers.ts';
@@ -51,6 +52,7 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   'change-bucket': bucketActions.changeBucket,
   'delete-bucket': bucketActions.deleteBucket,
   'recreate-bucket': bucketActions.recreateBucket,
+  compact,
   'back-up': backupActions.backUp,
   restore: backupActions.restore,
   'restore-old': backupActions.restoreOld,

@@ -57,6 +57,7 @@ const THEMES = {
       ['delete-bucket'],
       ['restart'],
       ['edit-config'],
+      ['compact'],
       ['back-up'],
       ['restore-old'],
       ['rebuild'],

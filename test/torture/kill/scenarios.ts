@@ -63,6 +63,7 @@ const KILL_SCENARIOS: readonly KillScenario[] = [
   { name: 'in its first sync', weight: 2, kill: firstSync },
   { name: 'in an import', weight: 2, kill: whileImporting },
   { name: 'in a compact command', weight: 2, kill: whileCompacting },
+  { name: 'while it compacts itself', weight: 2, kill: whileCompactingLive },
 ];
 
 /** Wipes a peer's disk, and kills the peer while it fetches all data again. */
@@ -105,6 +106,20 @@ async function whileImporting(world: LoadedCluster, slot: PeerSlot, random: Rand
     const value = await peer.value('get', key, { bucket: IMPORTED });
     if (value !== `${nonce} ${IMPORTED_KEYS - 1}`) throw new Error(`${key} is ${JSON.stringify(value)}`);
   };
+}
+
+/** Kills the peer while it compacts itself under load. */
+async function whileCompactingLive(world: LoadedCluster, slot: PeerSlot, random: Random): Promise<undefined> {
+  const { peer } = slot;
+  const newest = findNewestSegment(peer.dataDir);
+  const abort = new AbortController();
+  const compacting = peer.abortableCli(abort.signal, 'compact').finally(() => abort.abort());
+  while (!abort.signal.aborted && findNewestSegment(peer.dataDir) === newest) await sleep(1);
+  await sleep(random.integer(0, 40));
+  await end(world, slot);
+  abort.abort();
+  await compacting;
+  return undefined;
 }
 
 /** Stops or kills the peer, runs `rumeur compact` on its store, and kills that command. */

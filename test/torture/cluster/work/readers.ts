@@ -101,8 +101,12 @@ class BucketReader {
     const isExpired = error instanceof RumeurError && error.code === 'CURSOR_EXPIRED';
     const isLeaderConsumer = this.#kind === 'consumer' && this.#bucket.policy === 'leader';
     const isRollback = isExpired && error.details?.['reason'] === 'rollback';
+    const isCollected = isExpired && error.details?.['reason'] === 'collected';
     if (isRollback && isLeaderConsumer && recorder.hasMovedDirectory) {
       // Every quorum recovery expires the cursor of a durable consumer.
+      recorder.log(text);
+      this.#cursor = 'start';
+    } else if (isCollected && this.#kind !== 'consumer' && recorder.hasCompacted) {
       recorder.log(text);
       this.#cursor = 'start';
     } else if (isExpired && error.details?.['reason'] !== 'behind') {
