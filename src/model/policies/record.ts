@@ -78,7 +78,6 @@ export const record: Policy = {
   resolve: resolveRecord,
   admit: createAdmit(supersedes),
   findMergeOp: (cell) => (cell.length > 1 ? toCreationInvalidation(getCellKey(cell), STAMP_ZERO) : undefined),
-
   getRuleStamp,
 
   prepare(cell, op, writer, visible = resolveRecord(cell).filter(hasValue)) {

@@ -12,43 +12,43 @@ import { readState, stripHeader, toMeta, toStoredRecord } from './record-codec.t
 import { mergeStates, type RecordContent, type RecordState } from './record-state.ts';
 
 /** A stored entry without the header of its value. Like the entry, it reads from the disk only on demand. */
-class RecordEntry implements Entry {
+export class RecordEntry implements Entry {
   readonly key: string;
   readonly check: number;
-  readonly #stored: Entry;
+  readonly stored: Entry;
 
   constructor(stored: Entry) {
     this.key = stored.key;
     this.check = stored.check;
-    this.#stored = stored;
+    this.stored = stored;
   }
 
   get writerId(): WriterId {
-    return this.#stored.writerId;
+    return this.stored.writerId;
   }
 
   get seq(): number {
-    return this.#stored.seq;
+    return this.stored.seq;
   }
 
   get stamp(): Stamp {
-    return this.#stored.stamp;
+    return this.stored.stamp;
   }
 
   get value(): string {
-    return stripHeader(this.#stored.value as string);
+    return stripHeader(this.stored.value as string);
   }
 
   get meta(): EntryMeta | undefined {
-    return this.#stored.meta;
+    return this.stored.meta;
   }
 
   get readMeta(): ReadMeta {
-    return getReadMeta(this.#stored) ?? {};
+    return getReadMeta(this.stored) ?? {};
   }
 
   get batch(): BatchRange | undefined {
-    return this.#stored.batch;
+    return this.stored.batch;
   }
 }
 

@@ -11,6 +11,7 @@ import { isPermanentChecksum } from '../../model/entry-checksum.ts';
 import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
 import { hasValue } from '../../model/ttl.ts';
 import type { Stamp } from '../../model/timestamp.ts';
+import { RecordEntry } from '../../model/policies/resolve-record.ts';
 import { FrameEntry } from '../../protocol/frame/frame.ts';
 import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.ts';
 import { type FrameUpdate, isChange } from '../../replica/core/frame-update.ts';
@@ -236,9 +237,12 @@ export class ProvenanceLog {
  * be freed.
  */
 function retainValue(old: Entry, key: string, at: number): StoredEntry {
-  if (old instanceof FrameEntry) {
-    const pinsLargeFrame = old.frame.isLoaded && old.frame.length > MAX_PINNED_FRAME_BYTES;
-    if (!pinsLargeFrame) return { entry: old.withKey(key), value: undefined, at };
+  const stored = old instanceof RecordEntry ? old.stored : old;
+  if (stored instanceof FrameEntry) {
+    const pinsLargeFrame = stored.frame.isLoaded && stored.frame.length > MAX_PINNED_FRAME_BYTES;
+    const copy = stored.withKey(key);
+    const entry = stored === old ? copy : new RecordEntry(copy);
+    if (!pinsLargeFrame) return { entry, value: undefined, at };
   }
   const { writerId, seq, stamp } = old;
   return { entry: { writerId, seq, stamp }, value: buildPreview(old), at };
