@@ -1,4 +1,4 @@
-// npm run chat and npm run todo: installs and builds if needed, then starts the named example.
+// npm run chat, shops and todo: installs and builds if needed, then starts the named example.
 import { installAndBuild } from './setup.ts';
 
 installAndBuild();
