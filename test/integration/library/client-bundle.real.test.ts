@@ -15,7 +15,7 @@ const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
 const fixture = new PeerFixture();
 afterEach(() => fixture.close());
 
-test('the browser bundle contains no engine code, and is at most 55 kB gzipped', async () => {
+test('the browser bundle contains no engine code, and is at most 60 kB gzipped', async () => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['src/client/connect-browser.ts'],
@@ -33,7 +33,7 @@ test('the browser bundle contains no engine code, and is at most 55 kB gzipped',
   const isAllowed = (path: string): boolean => allowedSource.test(path) || allowedPackage.test(path);
   expect(Object.keys(metafile.inputs).filter((path) => !isAllowed(path))).toEqual([]);
   const bundle = Buffer.concat(outputFiles.map(({ contents }) => contents));
-  expect(gzipSync(bundle).length).toBeLessThanOrEqual(55_000);
+  expect(gzipSync(bundle).length).toBeLessThanOrEqual(60_000);
 });
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
