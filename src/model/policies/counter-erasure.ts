@@ -7,11 +7,18 @@ import type { Cell } from '../cell.ts';
 import { type Entry, sealEntry } from '../entry.ts';
 import { buildMeta, type EarlierTotal, MAX_EARLIER_TOTALS } from '../entry-metadata.ts';
 import { createStamp, type Stamp, stampMillis } from '../timestamp.ts';
-import { hasValue } from '../ttl.ts';
+import { getExpiry, hasValue } from '../ttl.ts';
 import type { Erasure } from '../write-op.ts';
 import { prepareTombstone, readDeletedTotals, subtractDeleted } from './counter-deletes.ts';
 import { formatTotal, readTotal, ZERO } from './counter-total.ts';
 import type { WriteContent } from './policy.ts';
+
+/** The usual window of a rate limit is at most this long. */
+const SHORT_WINDOW_MS = 900_000;
+
+/** A history doubles the cost of an increment, and the amounts of such a total vanish without it. */
+export const expiresSoon = (total: Entry): boolean =>
+  getExpiry(total) <= stampMillis(total.stamp) + SHORT_WINDOW_MS;
 
 /** Returns the earlier totals of the write that follows `previous`, whose total is `total`. */
 export function extendHistory(previous: Entry, total: number): EarlierTotal[] {

@@ -22,7 +22,7 @@ import {
   readDeletedTotals,
   subtractDeleted,
 } from './counter-deletes.ts';
-import { eraseTotals, extendHistory, getOldestStamp } from './counter-erasure.ts';
+import { eraseTotals, expiresSoon, extendHistory, getOldestStamp } from './counter-erasure.ts';
 import {
   continuesTotal,
   type CounterTotal,
@@ -231,7 +231,8 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   const context = findOwnTotal(cell, writer.writerId)?.context;
   const windowTotals = previous ? [previous] : visible;
   let meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
-  if (previous && writer.isCutOff) meta = { ...meta, earlierTotals: extendHistory(previous, before.total) };
+  const keepsHistory = writer.isCutOff && previous !== undefined && !expiresSoon(previous);
+  if (keepsHistory) meta = { ...meta, earlierTotals: extendHistory(previous, before.total) };
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 

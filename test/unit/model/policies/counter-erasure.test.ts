@@ -1,0 +1,64 @@
+import { expect, test } from '@jest/globals';
+import type { WriterId } from '../../../../src/model/base/ids.ts';
+import type { Cell } from '../../../../src/model/cell.ts';
+import { sealEntry } from '../../../../src/model/entry.ts';
+import { MAX_EARLIER_TOTALS } from '../../../../src/model/entry-metadata.ts';
+import { prepareErasure } from '../../../../src/model/erasure/prepare-erasure.ts';
+import { counter, counterValue } from '../../../../src/model/policies/counter.ts';
+import type { WriteContent, WriterState } from '../../../../src/model/policies/policy.ts';
+import { createStamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
+
+const createWriter = (letter: string, isCutOff: boolean): WriterState => ({
+  writerId: letter.repeat(21) as WriterId,
+  firstSeq: 1,
+  vector: new VersionVector(),
+  droppedUpTo: STAMP_ZERO,
+  isCutOff,
+});
+
+function admit(cell: Cell, { writerId }: WriterState, time: number, content: WriteContent | undefined): Cell {
+  const entry = sealEntry({
+    key: 'k',
+    writerId,
+    seq: time,
+    stamp: createStamp(time),
+    value: null,
+    ...content,
+  });
+  return counter.admit(cell, entry) ?? cell;
+}
+
+/** Adds 1 at each time. */
+function count(times: readonly number[], isCutOff = true, expiry = {}): Cell {
+  const shop = createWriter('s', isCutOff);
+  const op = { key: 'k', increment: 1, ...expiry };
+  return times.reduce<Cell>((cell, time) => admit(cell, shop, time, counter.prepare(cell, op, shop)), []);
+}
+
+const listTimes = (first: number, length: number): number[] => Array.from({ length }, (_, i) => first + i);
+
+test('an erasure between two bursts removes exactly the first, and only once', () => {
+  const office = createWriter('o', false);
+  const erasure = { before: createStamp(5_000) };
+  const cell = count([...listTimes(1_000, 50), ...listTimes(9_000, 30)]);
+  expect(cell[0]?.meta?.earlierTotals).toHaveLength(MAX_EARLIER_TOTALS);
+  const erased = admit(cell, office, 10_000, prepareErasure(counter, cell, erasure, office));
+  expect(counterValue(erased)).toBe(30);
+  expect(prepareErasure(counter, erased, erasure, office)).toBeUndefined();
+});
+
+test('an erasure within a burst loses no later increment', () => {
+  const office = createWriter('o', false);
+  const cell = count(listTimes(1, 40));
+  for (const time of listTimes(1, 40)) {
+    const tombstone = prepareErasure(counter, cell, { before: createStamp(time) }, office);
+    const erased = tombstone ? admit(cell, office, 100, tombstone) : cell;
+    expect(counterValue(erased)).toBeGreaterThanOrEqual(41 - time);
+  }
+});
+
+test('a linked peer and the window of a rate limit store no earlier totals', () => {
+  expect(count([1, 2], false)[0]?.meta).toBeUndefined();
+  expect(count([1, 2], true, { expiresAt: 60_000 })[0]?.meta).toEqual({ expiresAt: 60_000 });
+});
