@@ -55,6 +55,8 @@ const COMMANDS = {
   async heal(shop) {
     pick(lines, shop).heal();
     await pick(sites, shop).whenSynced();
+    // The office relays the writes to the other shop.
+    await office.whenSynced();
     return `${shop} is in sync.`;
   },
   async sell(shop, product, customer) {
