@@ -82,7 +82,7 @@ describe('the log', () => {
     explainFailure('log', () => {
       expect(listStoredFields()).toEqual(readJson(join(current, 'fields.json')));
       expect(describeRecords(join(current, 'data'))).toEqual(readJson(join(current, 'records.json')));
-      expect([...Object.keys(SAMPLE_DATA), 'record'].sort()).toEqual([...POLICIES].sort());
+      expect(Object.keys(SAMPLE_DATA).sort()).toEqual([...POLICIES].sort());
     }));
 
   test('encodes every record to its golden bytes', () =>
@@ -97,12 +97,13 @@ describe('the log', () => {
       }
     }));
 
-  test.each(listGolden('log'))('a peer opens a data directory of format %i', (_version, folder) =>
+  test.each(listGolden('log'))('a peer opens a data directory of format %i', (version, folder) =>
     explainFailure('log', async () => {
       cpSync(join(folder, 'data'), copy, { recursive: true });
       const peer = await openSampleStore(copy);
       try {
-        expect(await readSampleData(peer)).toEqual(SAMPLE_DATA);
+        const record = version === 8 ? undefined : SAMPLE_DATA.record;
+        expect(await readSampleData(peer)).toEqual({ ...SAMPLE_DATA, record });
       } finally {
         await peer.close();
       }

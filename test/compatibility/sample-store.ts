@@ -16,7 +16,6 @@ import { REPOSITORY } from './golden-files.ts';
 const OWN_URL = 'http://127.0.0.1:7';
 const OTHER_URL = 'http://127.0.0.1:9';
 
-/** The released samples of this format precede the policy `record`. Its unit test pins its stored form. */
 const BUCKETS = {
   lww: { policy: 'lww' },
   fww: { policy: 'fww' },
@@ -24,7 +23,8 @@ const BUCKETS = {
   counter: { policy: 'counter' },
   set: { policy: 'set' },
   leader: { policy: 'leader', voters: [OWN_URL] },
-} as const satisfies Record<Exclude<PolicyName, 'record'>, object>;
+  record: { policy: 'record' },
+} as const satisfies Record<PolicyName, object>;
 
 const open = (name: string, dataDir: string, more: Partial<ConfigInput> = {}): Promise<Peer> =>
   Peer.open({
@@ -40,7 +40,7 @@ const open = (name: string, dataDir: string, more: Partial<ConfigInput> = {}): P
 export const openSampleStore = (dataDir: string): Promise<Peer> =>
   open('one', dataDir, { advertise: OWN_URL, ifCopied: 'moved' });
 
-/** What `readSampleData` must return for the store of any version. */
+/** What `readSampleData` must return. A store of format 8 has no record. */
 export const SAMPLE_DATA = {
   lww: {
     bytes: '0001ff',
@@ -56,6 +56,7 @@ export const SAMPLE_DATA = {
   counter: 5,
   set: ['a', 'c'],
   leader: 'Ada',
+  record: { one: 2, two: 3 },
 };
 
 export async function readSampleData(peer: Peer): Promise<unknown> {
@@ -70,6 +71,7 @@ export async function readSampleData(peer: Peer): Promise<unknown> {
     counter: await peer.bucket('counter').get('k'),
     set: await peer.bucket('set').smembers('k').toArray(),
     leader: await peer.bucket('leader').get('seat'),
+    record: await peer.bucket('record').get('k'),
   };
 }
 
@@ -90,6 +92,7 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
   ]) {
     await peer.bucket('siblings').set('k', `from ${peer.name}`);
     await peer.bucket('counter').incr('k', by);
+    await peer.bucket('record').set('k', { [peer.name]: by, removed: true });
   }
   await two.bucket('fww').set('k', 'first');
   await two.bucket('lww').set('deleted', 1);
@@ -116,6 +119,9 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
     const total = await one.bucket('counter').get('k');
     return total === SAMPLE_DATA.counter;
   });
+  await one.bucket('record').patch('k', {}, { remove: ['removed'] });
+  await one.bucket('record').set('deleted', {}, { tags: ['t'] });
+  await one.bucket('record').invalidate({ tag: 't' });
   await one.whenReady();
   await two.close();
   await one.removePeer(two.id, { evict: true });

@@ -4,7 +4,7 @@ import type { Frame } from '../../protocol/frame/frame.ts';
 import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.ts';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.ts';
 import type { StoreMetadata } from '../metadata/store-metadata.ts';
-import { type ChangeMetadata, LOG_FORMAT } from '../metadata/metadata-records.ts';
+import { type ChangeMetadata, OLDEST_LOG_FORMAT, selectLogFormat } from '../metadata/metadata-records.ts';
 import { encodeRemovals } from '../metadata/stored-removals.ts';
 import type { CorruptionHandler } from './corruption-error.ts';
 import { applyChange, commitBatch } from './change-records.ts';
@@ -61,6 +61,8 @@ export class Log {
   /** The segment that receives newly queued records, and the bytes queued for it so far. */
   #segment: number;
   #filled = 0;
+  /** The format that the checkpoint of `#segment` states. */
+  #format = OLDEST_LOG_FORMAT;
   /** The number of frames replayed or committed since `compactAll` last started. */
   #unmergedFrames: number;
   /** The bytes committed since the last `reclaimSpace`. */
@@ -176,6 +178,7 @@ export class Log {
     // Start a new segment after a wipe, so that compaction can process the wiped frames. Its checkpoint records
     // the wipe a second time, which salvage needs if the change record becomes unreadable.
     if (hasWipe && this.index.wipedBytes > 0) this.#roll();
+    if (batch.copies && selectLogFormat(this.state.buckets.values()) > this.#format) this.#roll();
     return bytes;
   }
 
@@ -238,9 +241,10 @@ export class Log {
     this.#segment++;
     this.#segments.push(this.#segment);
     this.#filled = 0;
+    this.#format = selectLogFormat(this.state.buckets.values());
     const writerId = this.state.writerId as WriterId;
     this.#writer.begin(this.#segment, {
-      format: LOG_FORMAT,
+      format: this.#format,
       peer: this.peer,
       writerId,
       ...this.state.toCheckpoint(),

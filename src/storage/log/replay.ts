@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.ts';
 import type { WriterId, PeerId } from '../../model/base/ids.ts';
 import { LogIndex } from '../index/log-index.ts';
 import { ReplayTotals } from '../index/replay-totals.ts';
-import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.ts';
+import { LOG_FORMAT, OLDEST_LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.ts';
 import { StoreMetadata } from '../metadata/store-metadata.ts';
 import { decodeRemovals } from '../metadata/stored-removals.ts';
 import { applyChange } from './change-records.ts';
@@ -337,10 +337,10 @@ const MAX_CLOSE_MARKER_BYTES = 1024;
  * fail their checksums and look corrupt.
  */
 function checkFormat({ format }: Checkpoint): void {
-  if (format === LOG_FORMAT) return;
+  if (format >= OLDEST_LOG_FORMAT && format <= LOG_FORMAT) return;
   throw new RumeurError(
     'CONFIG_INVALID',
-    `the data directory has format ${format}, but this version of Rumeur reads only format ${LOG_FORMAT}`,
+    `the data directory has format ${format}, but this version of Rumeur reads only formats ${OLDEST_LOG_FORMAT} to ${LOG_FORMAT}`,
     {
       hint:
         format > LOG_FORMAT

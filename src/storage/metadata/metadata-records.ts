@@ -170,7 +170,13 @@ export interface Checkpoint {
   readonly quarantined?: readonly (readonly [segment: number, length: number])[];
 }
 
-export const LOG_FORMAT = 8;
+/** The newest format. It adds the policy `record` to the oldest one that this version reads. */
+export const LOG_FORMAT = 9;
+export const OLDEST_LOG_FORMAT = 8;
+
+/** Returns the oldest format that can hold these buckets, so that a rollback works until a new feature is in use. */
+export const selectLogFormat = (buckets: IteratorObject<Pick<EncodedBucket, 'policy'>>): number =>
+  buckets.some(({ policy }) => policy === 'record') ? LOG_FORMAT : OLDEST_LOG_FORMAT;
 
 export function toVectorRows(vector: VersionVector): VectorRows {
   const rows: [WriterId, Intervals][] = [];

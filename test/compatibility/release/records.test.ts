@@ -3,6 +3,7 @@ import { afterAll, expect, test } from '@jest/globals';
 import type { Database } from '../../../src/index.ts';
 import { eventuallyPasses } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { cli } from '../../tools/test-peer.ts';
 import { CURRENT_BUILD } from '../build.ts';
 import { buildLastRelease } from '../build-release.ts';
 import { PATIENT, SampleCluster, waitForSync } from '../sample/sample-cluster.ts';
@@ -13,7 +14,7 @@ afterAll(() => cluster.stop());
 
 const expectCode = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 
-test('an old peer sees no record, stops their writes, and gets them all after its upgrade', async () => {
+test('an old peer sees no record, stops their writes, and gets them all after its upgrade, which is final', async () => {
   const [port, oldPort] = (await findFreePorts(2)) as [number, number];
   const peer = cluster.configureMember('new', { port, buckets: { plain: { policy: 'record' } } });
   await cluster.startWith(CURRENT_BUILD, peer);
@@ -48,4 +49,8 @@ test('an old peer sees no record, stops their writes, and gets them all after it
   await waitForSync([db, upgraded]);
   expect(await upgraded.get('latte', { bucket: 'created' })).toEqual(latte);
   await db.patch('latte', { price: 550 }, { bucket: 'created' });
+
+  await old.kill('SIGKILL');
+  const rollback = await cli([old.config, 'start'], { build: RELEASE.cli });
+  expect(rollback.stderr).toContain('the data directory has format 9');
 }, 120_000);
