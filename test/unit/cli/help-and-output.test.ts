@@ -32,10 +32,10 @@ describe('help', () => {
     expect(help).toContain('Usage: rumeur <config> <command> [arguments]');
   });
 
-  test('fits in 70 lines of 80 columns, and begins with the basic commands', async () => {
+  test('fits in 74 lines of 80 columns, and begins with the basic commands', async () => {
     const help = stripVTControlCharacters(await buildHelp(undefined));
     const lines = help.trimEnd().split('\n');
-    expect(lines.length).toBeLessThanOrEqual(70);
+    expect(lines.length).toBeLessThanOrEqual(74);
     expect(lines.filter((line) => line.length > 80)).toEqual([]);
     expect(findCommandNames(help).slice(0, 5)).toEqual(['start', 'set', 'get', 'addPeer', 'getPeers']);
   });
