@@ -118,13 +118,14 @@ interface BucketProps {
   readonly isCurrent: boolean;
 }
 
-function describeBucket(name: string, { policy, leadership, deciders }: BucketSummary): string {
+function describeBucket(name: string, { policy, leadership }: BucketSummary): string {
   if (isConnectorsBucket(name)) return 'Internal state of connectors';
-  if (deciders?.length === 1) return `${POLICY_DESCRIPTIONS[policy].name}, ${deciders[0]} decides`;
-  if (deciders) return `${POLICY_DESCRIPTIONS[policy].name}, ${deciders.length} peers decide`;
   if (policy !== 'leader') return POLICY_DESCRIPTIONS[policy].name;
   return leadership?.leader ? `${leadership.leader.name} leads` : 'No leader at the moment';
 }
+
+const describeDeciders = (deciders: readonly string[]): string =>
+  `Conditions: ${deciders.length === 1 ? deciders[0] : pluralize(deciders.length, 'peer')}`;
 
 const Bucket = ({ name, isCurrent, shards, summary }: BucketProps): VNode => (
   <a href={href(['data', name])} aria-current={isCurrent}>
@@ -136,5 +137,10 @@ const Bucket = ({ name, isCurrent, shards, summary }: BucketProps): VNode => (
       {shards !== null && `, ${pluralize(shards, 'shard')}`}
       {summary.conflicts && `: ${formatNumber(summary.conflicts)} to resolve`}
     </small>
+    {summary.deciders && !isConnectorsBucket(name) && (
+      <small title={`Conditional writes are decided by ${summary.deciders.join(', ')}`}>
+        {describeDeciders(summary.deciders)}
+      </small>
+    )}
   </a>
 );

@@ -14,6 +14,7 @@ import { explainAbsence, describeArrival } from '../visualization/timeline.tsx';
 import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
 import {
   describeSoundPeer,
+  listNames,
   listRespondingPeers,
   getNamesById,
 } from '../../src/reporting/health/peer-conditions.ts';
@@ -98,15 +99,31 @@ function describeSelectedWrite(peer: ClusterPeer, props: Props): string | undefi
   return explainAbsence(peer.id, peers);
 }
 
+const toLines = (lines: readonly string[]): VNode[] => lines.map((line) => <div key={line}>{line}</div>);
+
 function describeCompleteUpTo(
   { completeUpTo }: ClusterPeer,
   clusterStatus: ClusterStatus,
-): string | undefined {
+): ComponentChildren {
   if (completeUpTo === undefined) return undefined;
   if (completeUpTo === null) return formatCompleteUpTo(completeUpTo);
   const { self, clock = Date.now() } = clusterStatus;
   const ownName = getNamesById(clusterStatus).get(self) ?? self;
-  return `${new Date(completeUpTo).toLocaleString()}, ${formatElapsed(clock - completeUpTo)} ago: ${ownName} has all its earlier writes`;
+  return toLines([
+    new Date(completeUpTo).toLocaleString(),
+    `${formatElapsed(clock - completeUpTo)} ago. ${ownName} has all its earlier writes`,
+  ]);
+}
+
+function describeMissingWrites(
+  { id, lag, status }: ClusterPeer,
+  clusterStatus: ClusterStatus,
+): string | undefined {
+  const missing = Object.entries(lag).map(([bucket, count]) => `${pluralize(count, 'write')} in ${bucket}`);
+  if (missing.length > 0) return formatList(missing, Infinity);
+  if (!status) return undefined;
+  const silent = clusterStatus.peers.filter((other) => other.id !== id && !other.status);
+  return silent.length === 0 ? 'nothing' : `possibly writes of ${formatList(listNames(silent))}`;
 }
 
 function getRemoteName({ ends, names }: NamedLink, ownId: string): string {
@@ -116,21 +133,17 @@ function getRemoteName({ ends, names }: NamedLink, ownId: string): string {
 
 function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   const { peer, clusterStatus, links, injectFault } = props;
-  const { id, name, status, lag } = peer;
+  const { id, name, status } = peer;
   const ownUrl = id === clusterStatus.self ? location.origin : undefined;
   const url = findConsoleUrl(peer.url, location.origin) ?? ownUrl;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     box.current?.scrollIntoView({ block: 'nearest' });
   }, []);
-  const missing = Object.entries(lag).map(([bucket, count]) => `${pluralize(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
     <WriteLink key={formatWriteId(write)} peer={name} write={write} />
   ));
   const fingerprint = useFingerprint(props.client, id);
-  let missingText: string | undefined;
-  if (missing.length > 0) missingText = formatList(missing, Infinity);
-  else if (status) missingText = 'nothing';
   const address = fingerprint ? url?.replace('http:', location.protocol) : url;
   const details = {
     Address: address && (
@@ -143,9 +156,9 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     Buckets: clusterStatus.placement && formatList(Object.keys(status?.buckets ?? {}), Infinity),
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
-    Missing: missingText,
+    Missing: describeMissingWrites(peer, clusterStatus),
     'Complete up to': describeCompleteUpTo(peer, clusterStatus),
-    'Writes wait for': status?.writeWaits && formatWriteWaits(status.writeWaits).join('; '),
+    'Writes wait for': status?.writeWaits && toLines(formatWriteWaits(status.writeWaits)),
     'This write': describeSelectedWrite(peer, props),
     'Latest writes': writes?.length ? writes : undefined,
   };

@@ -55,7 +55,7 @@ export interface KnownAddress {
   hasAnswered?: true;
   /** The last neighbour that reported the address as its own. It is unverified, so dialling ignores it. */
   claimedBy?: Pick<Voter, 'peer' | 'name'>;
-  /** Whether the peer at this address was in memory and has said goodbye, and no dial has succeeded since. */
+  /** Whether the peer at this address was in memory and has said goodbye, and no peer has taken its place. */
   isVacant?: boolean;
   /** The process that answered the last successful dial. */
   session?: PeerSessionId | undefined;
@@ -220,6 +220,7 @@ export class AddressBook {
     const address = this.#addresses.get(url);
     if (!address) return;
     address.claimedBy = { peer: id, name };
+    address.isVacant = false;
     if (address.record.removed) return;
     if (address.record.id === undefined || address.record.id === id) return;
     address.record = { url, source: address.record.source };

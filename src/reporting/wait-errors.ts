@@ -74,7 +74,11 @@ function listSyncProblems(check: SyncCheck, { peers, buckets, activeView }: Stat
     );
   }
   if (reasons.length === 0 && unsynced.length > 0) {
-    reasons.push(`no other holder of ${unsynced.join(', ')} is linked, or a new copy is still incomplete`);
+    // An unreachable member makes all its buckets unsynced, but the wait depends only on those that no neighbour holds.
+    const hasAbsentPeer = peers.some(({ state }) => state === 'down' || state === 'suspect');
+    const subject =
+      hasAbsentPeer && unsynced.length > 1 ? `one of ${unsynced.join(', ')}` : unsynced.join(', ');
+    reasons.push(`no other holder of ${subject} is linked, or a new copy is still incomplete`);
   }
   if (reasons.length === 0 && activeView) {
     reasons.push('a peer without a link to this one may differ, which "status --cluster" shows');

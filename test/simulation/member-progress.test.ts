@@ -185,3 +185,13 @@ test('a site that was evicted for its silence stays listed', () => {
   expect(office.replica.members.listActive()).toHaveLength(2);
   expect(listStates(office)).toEqual(['down', 'connected']);
 });
+
+test('the former identity of a replaced site is not listed, also behind a relay', () => {
+  const { run, peers } = openSites([[], [0], [0]]);
+  const [office, shop, otherShop] = peers;
+  shop.wipe();
+  shop.start();
+  run(2 * MINUTE_MS);
+  expect(listStates(office)).toEqual(['connected', 'connected']);
+  expect(listStates(otherShop)).toEqual(['connected', 'alive']);
+});

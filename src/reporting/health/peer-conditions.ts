@@ -47,9 +47,12 @@ export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
 export const isOffline = ({ peers, self }: ClusterStatus): boolean =>
   peers.find(({ id }) => id === self)?.status?.links.length === 0;
 
-/** Returns the note of a peer without a problem. It may lack the writes of a peer that does not respond. */
-export const describeSoundPeer = ({ peers }: ClusterStatus): string =>
-  peers.every(({ status }) => status) ? 'in sync' : 'up';
+/** Returns the note of a peer without a problem. It may lack the writes of a peer that is silent or cut off. */
+export function describeSoundPeer(clusterStatus: ClusterStatus): string {
+  const isWhole =
+    clusterStatus.peers.every(({ status }) => status) && findPartitions(clusterStatus).length <= 1;
+  return isWhole ? 'in sync' : 'up';
+}
 
 export function formatClockOffset({ clockAheadMs }: ClusterPeer): string {
   const seconds = Math.round(Math.abs(clockAheadMs) / 1_000);

@@ -56,7 +56,9 @@ export function buildBucketStatuses(
   const isBucketInSync = (bucket: BucketState): boolean => {
     if (isDisconnected || bucket.copy === 'joining') return false;
     if (isCopyIsolated(core, links, bucket.name)) return false;
-    if (unreachable.some((member) => mayHold(core, member, bucket.name))) return false;
+    const mayLackWrites = unreachable.some((member) => mayHold(core, member, bucket.name));
+    // A member that is cut off commits nothing to a leader bucket, unless its side has the quorum.
+    if (mayLackWrites && !hasLeader(replica, bucket)) return false;
     return links.every((link) => isInSync(replica, bucket, link, ignoresLag));
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
@@ -74,6 +76,9 @@ export function buildBucketStatuses(
   };
   return Object.fromEntries(listUserBuckets(core).map((bucket) => [bucket.name, buildStatus(bucket)]));
 }
+
+const hasLeader = ({ raftGroups }: Replica, { name }: BucketState): boolean =>
+  raftGroups.get(name)?.confirmedLeader !== undefined;
 
 /** Whether this peer knows of other permanent peers, but has no link to any of them. */
 export function isCutOff({ addresses, members, self }: ReplicaCore, links: readonly Link[]): boolean {

@@ -4,18 +4,18 @@ import type { Link } from '../../protocol/link-state.ts';
 import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
 import { seemsReplaced } from '../../replica/core/peer-addresses.ts';
 import type { ReplicaCore } from '../../replica/core/replica-core.ts';
+import { mayReturn } from '../../replica/sync/outdated-neighbours.ts';
 import type { Replica } from '../../replica/replica.ts';
 
-/**
- * Lists the other members, whose writes this peer expects. With discovery off, only its record shows that a site
- * exists, so a site that was evicted for its silence stays listed while it may return.
- */
+/** Lists the other members. A site that was evicted for its silence still counts, because it may go on writing. */
 export function listOtherMembers(core: ReplicaCore): MemberRecord[] {
-  const { members, options, self } = core;
+  const { addresses, members, options, self } = core;
   const isExpected = (record: MemberRecord): boolean => {
     if (!isEvicted(record)) return true;
-    if (options.discovery || options.usesDns) return false;
-    return !isBanned(record) && !seemsReplaced(core, record);
+    // Peers come and go in such a cluster.
+    if (options.usesDns || core.isPartialView) return false;
+    if (!mayReturn(core, record) || seemsReplaced(core, record)) return false;
+    return !options.discovery || [...addresses.active()].some((address) => address.record.id === record.peer);
   };
   return [...members.all()].filter((record) => record.peer !== self.peer && isExpected(record));
 }

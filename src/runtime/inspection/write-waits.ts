@@ -1,7 +1,7 @@
 import type { WriteWaits } from '../../contract/schemas/shared-reply-fields.ts';
 import { isSystemBucket, type PeerId } from '../../model/base/ids.ts';
 import type { Link } from '../../protocol/link-state.ts';
-import { findLink } from '../../replica/core/replica-core.ts';
+import { findLink, isHeardByNeighbour } from '../../replica/core/replica-core.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { isInOtherZone } from '../../replica/waits/linked-holders.ts';
 
@@ -30,11 +30,11 @@ export function describeWriteWaits(replica: Replica, links: readonly Link[]): Wr
   return { awaited, skipped, ...(includesUnlinked && { includesUnlinked }) };
 }
 
-function mayHaveUnlinkedHolders({ core, liveness }: Replica): boolean {
+function mayHaveUnlinkedHolders({ core }: Replica): boolean {
   // Temporary peers never link to each other.
   if (core.options.temporary) return true;
   const isUnlinked = (peer: PeerId): boolean => peer !== core.self.peer && !findLink(core, peer);
-  return core.members.listActive().some(({ peer }) => isUnlinked(peer) && !liveness.isDown(peer));
+  return core.members.listActive().some(({ peer }) => isUnlinked(peer) && isHeardByNeighbour(core, peer));
 }
 
 function findSkipReason({ core, visibility }: Replica, peer: PeerId, link: Link): SkipReason | undefined {
