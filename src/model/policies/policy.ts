@@ -123,12 +123,9 @@ export interface Policy extends PolicyCapabilities {
    * Returns the tombstone that erases what precedes the rule in the `selected` entries, and keeps the rest of the
    * cell. It returns `undefined` if that is already erased. Without it, `clear` and `invalidate` leave no rule.
    */
-  readonly erase?: (
-    cell: Cell,
-    selected: Cell,
-    erasure: Erasure,
-    writer: WriterState,
-  ) => WriteContent | undefined;
+  readonly erase?:
+    | ((cell: Cell, selected: Cell, erasure: Erasure, writer: WriterState) => WriteContent | undefined)
+    | undefined;
   /**
    * Returns the timestamp of the oldest content of a write with a value, or with `isByTag` that of its tags. A later
    * rule applies to the write. Default: the timestamp of its version.
