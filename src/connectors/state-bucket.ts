@@ -4,7 +4,7 @@ import type { Bucket, Database } from '../contract/database.ts';
 import type { AbortOption } from '../contract/types/options.ts';
 import { toRumeurError } from '../model/base/errors.ts';
 import { CONNECTORS_BUCKET } from '../model/base/ids.ts';
-import { toQualifiedName } from '../model/placement/stored-names.ts';
+import { DEAD_LETTER_PREFIX, toQualifiedName } from '../model/placement/stored-names.ts';
 
 /** Before it creates the state bucket, a runner waits this long per peer with a lower id, up to a maximum. */
 const CREATE_DELAY_MS = 2000;
@@ -19,7 +19,7 @@ export const toStatusKey = (name: string): string => `status/${name}`;
 export const toCheckpointKey = (name: string): string => `checkpoint/${name}`;
 export const toRequestKey = (name: string, kind: ConnectorRequestKind | ''): string =>
   `request/${name}/${kind}`;
-export const toDeadLetterPrefix = (name: string): string => `dead/${name}/`;
+export const toDeadLetterPrefix = (name: string): string => `${DEAD_LETTER_PREFIX}${name}/`;
 
 /** Returns the oldest definition of the state bucket, or `undefined` if there is none. */
 export async function findStateBucket(

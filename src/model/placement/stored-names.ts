@@ -74,3 +74,6 @@ export function parseStoredName(stored: BucketName): ParsedName {
 
 /** Whether a plain, qualified or stored name refers to the bucket that holds the state of connectors. */
 export const isConnectorsBucket = (name: string): boolean => toUserName(name) === CONNECTORS_BUCKET;
+
+/** The prefix of the dead letters in that bucket. */
+export const DEAD_LETTER_PREFIX = 'dead/';

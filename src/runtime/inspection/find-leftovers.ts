@@ -5,6 +5,7 @@ import type { ConsumerHold } from '../../model/consumer-holds.ts';
 import type { Entry } from '../../model/entry.ts';
 import { findErasure } from '../../model/find-erasure.ts';
 import { isInternalRecordKey, isRuleKey } from '../../model/idempotency-record-keys.ts';
+import { DEAD_LETTER_PREFIX, isConnectorsBucket } from '../../model/placement/stored-names.ts';
 import { getExpiry, hasValue } from '../../model/ttl.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import { LOCK_PREFIX } from '../../replica/consensus/system-keys.ts';
@@ -16,7 +17,8 @@ import { storesErrorMessage } from '../../replica/state/idempotency-record.ts';
  * - `values`: an expired value, or one that a later write hides.
  * - `keys`: the tombstone of a key that has no value.
  * - `rules`: the filter of a `clear` or an `invalidate`.
- * - `errors`: the error that an idempotency record keeps for a retry. Its message can name a key.
+ * - `errors`: the error that an idempotency record keeps for a retry, or a connector's dead letter. Its message can
+ *   name a key, and that of a dead letter can quote a value.
  */
 export type LeftoverKind = 'values' | 'keys' | 'rules' | 'errors';
 
@@ -35,6 +37,8 @@ export function findLeftover(
   consent: Consent,
   now: number,
 ): Leftover | undefined {
+  // The connector deletes it once it has delivered a later change of that key.
+  if (isDeadLetter(bucket, cell)) return { kind: 'errors', awaited: [], isHeld: true };
   const kind = classify(bucket, cell, now);
   if (!kind) return undefined;
   // Each peer deletes an idempotency record by its own timer.
@@ -43,6 +47,11 @@ export function findLeftover(
   // No consumer reads a rule.
   const isHeld = kind !== 'rules' && consent.holds.some((hold) => needsAny(hold, cell));
   return { kind, awaited: awaited.map(([peer]) => peer), isHeld };
+}
+
+function isDeadLetter({ name, policy }: BucketState, [first]: Cell): boolean {
+  if (!policy.usesConsensus || !first?.key.startsWith(DEAD_LETTER_PREFIX)) return false;
+  return isConnectorsBucket(name) && hasValue(first);
 }
 
 function classify({ policy }: BucketState, cell: Cell, now: number): LeftoverKind | undefined {

@@ -5,6 +5,8 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { loadConfig } from '../../../src/config/load-config.ts';
 import { type CompactionResult, type ConfigInput, type Peer } from '../../../src/index.ts';
 import { connect } from '../../../src/client/connect.ts';
+import { toDeadLetterPrefix } from '../../../src/connectors/state-bucket.ts';
+import { CONNECTORS_BUCKET } from '../../../src/model/base/ids.ts';
 import { compactStoppedPeer } from '../../../src/runtime/compact-stopped-peer.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findInFiles } from '../../tools/find-in-files.ts';
@@ -202,6 +204,18 @@ test('it reports what a durable consumer and a retry still need', async () => {
     { bucket: 'default', kind: 'errors', count: 1, reason: 'retention', waitingFor: [] },
     { bucket: 'default', kind: 'keys', count: 1, reason: 'consumer', waitingFor: [] },
   ]);
+  expect(find(peer, SECRET)).toEqual([]);
+});
+
+test('it reports a dead letter, which can quote a value, until the connector has deleted it', async () => {
+  const peer = await fixture.open('a');
+  await peer.createBucket(CONNECTORS_BUCKET, { policy: 'leader' });
+  const state = peer.bucket(CONNECTORS_BUCKET);
+  const key = `${toDeadLetterPrefix('archive')}hash`;
+  await state.set(key, { bucket: 'default', key: SECRET_KEY, error: { message: `invalid row ${SECRET}` } });
+  expect((await peer.compact()).kept).toMatchObject([{ kind: 'errors', count: 1, reason: 'consumer' }]);
+  await state.delete(key);
+  expect((await peer.compact()).kept).toEqual([]);
   expect(find(peer, SECRET)).toEqual([]);
 });
 

@@ -44,8 +44,8 @@ export const MUTANTS: readonly BucketMutant[] = [
     'if (this.isDeleted(statement)) return false;',
     'if (this.isDeleted(statement)) this.deleted = new DeletedSerials();',
   ),
-  mutant('replace: deletions are not merged', 'old peer', STORED, 'this.#fold(added)', 'added'),
-  mutant('replace: old revisions stay', 'many updates', STORED, 'supersedes(statement, stored) ||', ''),
+  mutant('replace: deletions are not merged', 'old peer', STORED, 'this.#fold(statement)', 'statement'),
+  mutant('replace: old revisions stay', 'many updates', STORED, 'supersedes(statement, stored)', 'false'),
   mutant(
     'replace: late statements stay',
     'old peer',
@@ -57,7 +57,7 @@ export const MUTANTS: readonly BucketMutant[] = [
     'replace: a future timestamp blocks a change',
     'corrected clock',
     STORED,
-    'if (!isStored()) this.#write(turn, [entry]);',
+    'if (!isStored()) this.#write(turn, entries);',
     '',
   ),
 ];
