@@ -173,10 +173,11 @@ export interface Checkpoint {
 /** The newest format. It adds the policy `record` to the oldest one that this version reads. */
 export const LOG_FORMAT = 9;
 export const OLDEST_LOG_FORMAT = 8;
+const OLDEST_POLICIES: ReadonlySet<string> = new Set(['lww', 'fww', 'siblings', 'counter', 'set', 'leader']);
 
 /** Returns the oldest format that can hold these buckets, so that a rollback works until a new feature is in use. */
 export const selectLogFormat = (buckets: IteratorObject<Pick<EncodedBucket, 'policy'>>): number =>
-  buckets.some(({ policy }) => policy === 'record') ? LOG_FORMAT : OLDEST_LOG_FORMAT;
+  buckets.every(({ policy = 'lww' }) => OLDEST_POLICIES.has(policy)) ? OLDEST_LOG_FORMAT : LOG_FORMAT;
 
 export function toVectorRows(vector: VersionVector): VectorRows {
   const rows: [WriterId, Intervals][] = [];
