@@ -35,7 +35,7 @@ test('a history finds both stored and new removals by their timestamp', () => {
   expect(history.hasRemovalSince('k2', createStamp(3))).toBe(false);
 });
 
-test('the store has every removal since the last compaction, or reports it as forgotten, and has no earlier key', () => {
+test('the store has every removal since the last compaction, or reports it as forgotten, and has no earlier key', async () => {
   const step = fc.constantFrom('store', 'compact', 1, 3, MAX_REMOVALS / 2);
   const property = fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
     const gcWatermark = new VersionVector();
@@ -60,5 +60,5 @@ test('the store has every removal since the last compaction, or reports it as fo
     known.merge(summary.dots);
     expect(known.count()).toBe(lastSeq);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
