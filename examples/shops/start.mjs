@@ -94,13 +94,17 @@ async function run(line) {
 
 console.log(`The chain of shops is running.\n${HELP}`);
 const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: '\n> ' });
+let isOpen = true;
+terminal.on('close', () => {
+  isOpen = false;
+});
 const stop = () => terminal.close();
 terminal.on('SIGINT', stop);
 process.on('SIGINT', stop).on('SIGTERM', stop);
 terminal.prompt();
 for await (const line of terminal) {
   console.log(await run(line));
-  if (!terminal.closed) terminal.prompt();
+  if (isOpen) terminal.prompt();
 }
 await close();
 process.exit();
