@@ -51,7 +51,8 @@ class Writer {
   write(name: PolicyName, letter: string, { key, kind }: WriterStep, at: number): void {
     const storeKey = name === 'set' ? `${key}\u0000member` : key;
     const cell = this.cells.get(storeKey) ?? EMPTY_CELL;
-    const value = name === 'set' ? 'true' : JSON.stringify(`${letter}${at}`);
+    const written = name === 'record' ? { [letter]: at } : `${letter}${at}`;
+    const value = name === 'set' ? 'true' : JSON.stringify(written);
     // An `fww` bucket has no deletes, so the step becomes a put.
     const asksToDelete = kind === 'delete' && name !== 'fww';
     const put = { key: storeKey, value: asksToDelete ? null : value };
@@ -60,10 +61,11 @@ class Writer {
     // In an `fww` bucket, a writer may write a key only if it has never seen that key.
     if (name === 'fww' && cell.length > 0) return;
     const state = { writerId: writerId(letter), firstSeq: 1, vector: this.vector, droppedUpTo: STAMP_ZERO };
-    const content = getPolicy(name).prepare(cell, op, state);
+    const stamp = createStamp(EPOCH + at);
+    const records = { stamp, retentionMs: Infinity, findRemovedUpTo: () => STAMP_ZERO };
+    const content = getPolicy(name).prepare(cell, op, { ...state, records });
     if (!content) return;
     const { above, ...rest } = content;
-    const stamp = createStamp(EPOCH + at);
     if (above !== undefined) expect(above).toBeLessThan(stamp);
     const seq = ++this.#seq;
     this.apply(name, sealEntry({ key: storeKey, writerId: writerId(letter), seq, stamp, ...rest }));
