@@ -71,15 +71,32 @@ test('an idle log deletes and closes the files of replaced values, even if small
 test('the files of a snapshot count, and are deleted after it closes', () => {
   const { log, write, idle, measureFiles } = openLog();
   write({ large: 100_000, small: 1 });
-  write({ large: 1 });
-  log.reclaimSpace();
   const snapshot = log.index.openSnapshot();
+  write({ large: 1 });
+  // This write fills a segment, whose successor lets the log delete files.
+  write({ filler: LIMITS.segmentBytes });
+  write({ filler: 1 });
   idle();
   expect(measureFiles()).toBeGreaterThan(100_000);
   expect(log.fileBytes).toBe(measureFiles());
+  const entries = [...snapshot.read(BUCKET)].flat(2);
+  expect(entries.find(({ key }) => key === 'large')?.value).toHaveLength(100_002);
   snapshot.close();
   idle();
   expect(measureFiles()).toBeLessThan(LIMITS.slackBytes);
+});
+
+test('a snapshot keeps no file that was compacted before it', () => {
+  const { log, write, idle, measureFiles } = openLog();
+  write({ large: 100_000, small: 1 });
+  write({ large: 1 });
+  expect([...log.index.listFrames(1)]).toEqual([]);
+  expect(measureFiles()).toBeGreaterThan(100_000);
+  log.reclaimSpace();
+  const snapshot = log.index.openSnapshot();
+  idle();
+  expect(measureFiles()).toBeLessThan(LIMITS.slackBytes);
+  expect([...snapshot.read(BUCKET)].flat(2).map(({ value }) => value)).toEqual(['"x"', '"x"']);
 });
 
 test('an idle log that cannot shrink is not rewritten again', () => {
