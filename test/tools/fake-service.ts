@@ -71,7 +71,12 @@ export class FakeService {
       },
       configuredDefaults: { apply: (_traits: unknown, options: unknown) => options },
       catchUp: { isPending: false, addSeed: (add: () => unknown) => add() },
-      engine: { state: { error: undefined }, bucket: () => ({ policy: lww }), inspector: { linkCount: 0 } },
+      engine: {
+        state: { error: undefined },
+        bucket: () => ({ policy: lww }),
+        findBucket: () => ({ policy: lww }),
+        inspector: { linkCount: 0 },
+      },
       decider: { calls: new ConditionalCalls() },
       lagGuard: { mayDelay: () => false },
       visibleWrites: { run: <C>(call: C, next: (call: C) => unknown) => next(call) },

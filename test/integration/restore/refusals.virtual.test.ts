@@ -148,7 +148,7 @@ test('skips and reports the keys that concurrent writes have pushed beyond a lim
   const { code, stdout } = await runRestore(target, backup, '--mode', 'replace');
 
   expect(code).toBe(4);
-  expect(stdout).toContain('likes: 1 skipped (counter or siblings beyond the limit): huge');
-  expect(stdout).toContain('drafts: 1 skipped (counter or siblings beyond the limit): contested');
+  expect(stdout).toContain('likes: 1 skipped (counter, record or siblings beyond the limit): huge');
+  expect(stdout).toContain('drafts: 1 skipped (counter, record or siblings beyond the limit): contested');
   expect(await target.getMany(['normal', 'huge'], { bucket: 'likes' })).toEqual([3, 5]);
 });

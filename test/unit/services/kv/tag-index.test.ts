@@ -3,6 +3,7 @@ import { compareUtf8 } from '../../../../src/model/base/compare-utf8.ts';
 import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts';
 import type { Cell } from '../../../../src/model/cell.ts';
 import { type Entry, sealEntry } from '../../../../src/model/entry.ts';
+import { lww } from '../../../../src/model/policies/lww.ts';
 import { createStamp } from '../../../../src/model/timestamp.ts';
 import type { LogEvent } from '../../../../src/replica/core/inputs-and-effects.ts';
 import type { StoreView } from '../../../../src/replica/state/store-interface.ts';
@@ -73,6 +74,7 @@ describe('the tag indexes of a store', () => {
     const events: LogEvent[] = [];
     const source = {
       view: () => view,
+      policy: () => lww,
       readMemory: () => memory,
       onLog: (event: LogEvent) => events.push(event),
     };
