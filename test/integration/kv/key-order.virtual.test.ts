@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.ts';
+import { TagIndex } from '../../../src/services/kv/tags/tag-index.ts';
 import { BucketIndex } from '../../../src/storage/index/bucket-index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { findFreePorts } from '../../tools/ports.ts';
@@ -49,15 +50,19 @@ const countSteps = (): number =>
   (buildOrder.mock.contexts as BucketIndex[]).filter(({ slots }) => slots.size > 1_000).length;
 
 /** Runs `read`, and checks that the event loop ran between two steps of the build. */
-async function expectSliced<T>(read: () => Promise<T>): Promise<T> {
+async function expectSliced<T>(
+  read: () => Promise<T>,
+  count = countSteps,
+  total = STEPS_PER_BUILD,
+): Promise<T> {
   const seen = new Set<number>();
   const sample = (): void => {
-    seen.add(countSteps());
+    seen.add(count());
     immediate = setImmediate(sample);
   };
   let immediate = setImmediate(sample);
   const result = await read().finally(() => clearImmediate(immediate));
-  const duringBuild = [...seen].filter((steps) => steps > 0 && steps < STEPS_PER_BUILD);
+  const duringBuild = [...seen].filter((steps) => steps > 0 && steps < total);
   expect(duringBuild).not.toEqual([]);
   return result;
 }
@@ -101,10 +106,13 @@ test('the first scan lets other work run, and sees the writes issued before it',
   expect(keys).toEqual([...KEYS, 'z']);
 });
 
-test('the first invalidation by tag lets other work run', async () => {
-  await fill(setKeys);
+test('the first invalidation by tag lets other work run, and builds only the tag index', async () => {
+  await fill((keys) => peer.batch(keys.map((key) => ({ key, value: 1, tags: ['other'] }))));
   await peer.set('a', 1, { tags: ['t'] });
-  expect(await expectSliced(() => peer.invalidate({ tag: 't' }))).toBe(1);
+  using add = jest.spyOn(TagIndex.prototype, 'add');
+  const countIndexed = (): number => add.mock.calls.length;
+  expect(await expectSliced(() => peer.invalidate({ tag: 't' }), countIndexed, KEYS.length)).toBe(1);
+  expect(countSteps()).toBe(0);
 });
 
 test('the first read of a set lets other work run, and precedes a later delete', async () => {
