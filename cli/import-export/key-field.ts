@@ -49,6 +49,15 @@ export function readKey(json: string, { name, prefix }: KeyField): string | unde
   return prefix + (JSON.parse(field) as string);
 }
 
+/** Gives an object without the key field that field, as its first. Returns any other value as it is. */
+export function addKeyField(key: string, json: string, { name, prefix }: KeyField): string {
+  const lacksField = json.startsWith('{') && findField(json, name) === undefined;
+  if (!lacksField) return json;
+  const field = `${JSON.stringify(name)}:${JSON.stringify(key.slice(prefix.length))}`;
+  const rest = json.slice(1).trimStart();
+  return rest.startsWith('}') ? `{${field}}` : `{${field},${rest}`;
+}
+
 /** Parses an item of a JSON array, or a line of NDJSON. @throws SyntaxError */
 export function parsePlainRecord(
   number: number,

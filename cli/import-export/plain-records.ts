@@ -6,7 +6,7 @@ import { addBucketField, listBucketColumns } from './bucket-field.ts';
 import { formatTsvField, type Header, looksMerged, parseHeader, quoteAllFields } from './csv-dialect.ts';
 import type { ValueFormatter } from './export-pages.ts';
 import { type FileFormat, isTabular } from './files.ts';
-import { type KeyField, readKey } from './key-field.ts';
+import { addKeyField, type KeyField, readKey } from './key-field.ts';
 import { removeLineBreaks } from './record-format.ts';
 
 interface RecordFile {
@@ -81,8 +81,9 @@ function toFileRecord(
   value: string,
   bucket: string,
 ): string {
-  checkKeyField(key, value, keyField);
-  return addBucketField(key, value, namesBuckets ? bucket : undefined);
+  const record = addKeyField(key, value, keyField);
+  checkKeyField(key, record, keyField);
+  return addBucketField(key, record, namesBuckets ? bucket : undefined);
 }
 
 /** Throws `VALUE_INVALID` unless the value contains its key, because the file stores only values. */
@@ -90,7 +91,7 @@ function checkKeyField(key: string, value: string, keyField: KeyField): void {
   if (readKey(value, keyField) === key) return;
   const message = `the value of ${JSON.stringify(key)} does not have its key in the field ${JSON.stringify(keyField.name)}`;
   throw new RumeurError('VALUE_INVALID', message, {
-    hint: 'use the --bucket, --key and --prefix of the import, or export to an .ndjson file without --key',
+    hint: 'pass the --prefix of the import, or a field that no record has. Or export to an .ndjson file without --key',
   });
 }
 

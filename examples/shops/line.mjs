@@ -21,6 +21,7 @@ export async function openLine(officePort) {
   const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
   return {
     port,
+    isCut: () => isCut,
     cut() {
       isCut = true;
       for (const socket of sockets) socket.destroy();

@@ -55,12 +55,14 @@ const COMMANDS = {
   async heal(shop) {
     pick(lines, shop).heal();
     await pick(sites, shop).whenSynced();
-    // The office relays the writes to the other shop.
-    await office.whenSynced();
+    // The office relays the writes to the other shops.
+    const linked = SHOPS.filter((name) => !pick(lines, name).isCut());
+    await Promise.all(linked.map((name) => pick(sites, name).whenSynced()));
     return `${shop} is in sync.`;
   },
   async sell(shop, product, customer) {
     pick(lines, shop);
+    if (!product) throw new Error('name the product, as in "sell lyon latte"');
     const price = await sell(pick(sites, shop), shop, product, customer);
     return `Sold for ${price} cents.`;
   },
@@ -98,7 +100,10 @@ let isOpen = true;
 terminal.on('close', () => {
   isOpen = false;
 });
-const stop = () => terminal.close();
+async function stop() {
+  await close();
+  process.exit();
+}
 terminal.on('SIGINT', stop);
 process.on('SIGINT', stop).on('SIGTERM', stop);
 terminal.prompt();
@@ -106,5 +111,4 @@ for await (const line of terminal) {
   console.log(await run(line));
   if (isOpen) terminal.prompt();
 }
-await close();
-process.exit();
+await stop();

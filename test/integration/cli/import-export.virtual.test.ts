@@ -175,6 +175,17 @@ describe('import and export', () => {
     expect(lossy.stderr).toContain('"city:1" does not have its key in the field "id"');
   });
 
+  test.each([
+    ['csv', 'id,item\n7,tea\n'],
+    ['ndjson', '{"id":"7","item":"tea"}\n'],
+  ])('export adds the key to a record that lacks its field, in a %s file', async (extension, text) => {
+    await run('set', 'order:7', '{"item":"tea"}');
+    const file = path(`orders.${extension}`);
+    const options = ['--key', 'id', '--prefix', 'order:', '--bucket', 'default'];
+    expect(await run('export', file, ...options)).toMatchObject({ code: 0 });
+    expect(await readFile(file, 'utf8')).toBe(text);
+  });
+
   test('converts an encoding, warns once, and writes nothing if the encoding is wrong', async () => {
     const file = path('encoded.tsv');
     const args = ['import', file, '--key', 'id', '--encoding', 'latin1', '--bucket', 'encoded'];

@@ -15,7 +15,7 @@ function runShops(commands: string[]) {
 
 test('the shops keep right books through a cut, and an erasure reaches the shop that is cut off', () => {
   const cut = ['cut lyon', 'sell lyon latte zoe', 'rename lyon latte Grand latte', 'price office latte 550'];
-  const erasure = ['cut lyon', 'sell lyon latte zoe', 'erase zoe', 'heal lyon'];
+  const erasure = ['cut lyon', 'cut nice', 'sell lyon latte zoe', 'erase zoe', 'heal lyon', 'heal nice'];
   const { output, books } = runShops([...cut, 'books', 'heal lyon', 'books', ...erasure, 'books']);
 
   expect(books).toHaveLength(9);
