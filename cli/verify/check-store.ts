@@ -9,7 +9,7 @@ import { formatTable } from '../format/table.ts';
 import { TransferProgress } from '../import-export/progress.ts';
 
 /** Returns the config's data directory. @throws RumeurError `CONFIG_INVALID` for an in-memory peer */
-export async function requireDataDir(cliSession: CliSession, hint: string): Promise<string> {
+async function requireDataDir(cliSession: CliSession, hint: string): Promise<string> {
   const { name, storage, dataDir } = await cliSession.config();
   if (storage !== 'memory') return dataDir;
   throw new RumeurError('CONFIG_INVALID', `${name} keeps its data in memory`, { hint });

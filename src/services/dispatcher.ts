@@ -52,7 +52,7 @@ export { validateOptions };
 export type { LocalOwner } from './ephemeral/local-owner.ts';
 export type { ClientSource, ClientUsage } from './diagnostics/client-usage.ts';
 export type { Services } from './services.ts';
-export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.ts';
+export type { FullCaller, Operation, AuthContext, RowsReply } from './define-operation.ts';
 
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [

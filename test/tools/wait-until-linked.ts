@@ -5,7 +5,7 @@ export const isLinked = async (peer: Peer, remote: Peer): Promise<boolean> =>
   (await peer.getPeers()).some(({ id, state }) => id === remote.id && state === 'connected');
 
 /** The status is never in sync while a member is unreachable, so a comparison must decide then. */
-export async function isInSyncWithLivePeers(peer: Peer): Promise<boolean> {
+async function isInSyncWithLivePeers(peer: Peer): Promise<boolean> {
   const { inSync, peers } = await peer.status();
   if (inSync) return true;
   const hasAbsentPeer = peers.some(({ state }) => state === 'down' || state === 'suspect');

@@ -41,7 +41,7 @@ export function readCreationTime(value: string | null): RecordTime | undefined {
 }
 
 /** Returns the name of a property of compact JSON, as JSON text. */
-export const readName = (property: string): string => property.slice(0, findClosingQuote(property, 0) + 1);
+const readName = (property: string): string => property.slice(0, findClosingQuote(property, 0) + 1);
 
 /** Returns the printable character for 6 bits of a number. */
 const toDigit = (bits: number, position: number): number =>

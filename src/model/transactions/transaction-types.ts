@@ -50,7 +50,7 @@ export type TransactionOutcome =
 /** The errors of an op that depend on the stored data, like a failed check. A retry must get them too. */
 export const REJECTION_CODES = ['VALUE_INVALID', 'NOT_FOUND', 'OUT_OF_BOUNDS'] as const;
 
-export interface RejectedOp {
+interface RejectedOp {
   /** The message of the error. */
   readonly invalid: string;
   /** Its other fields. Protocol 18 lacks them, and has only `VALUE_INVALID`. */

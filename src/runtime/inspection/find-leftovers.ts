@@ -20,7 +20,7 @@ import { storesErrorMessage } from '../../replica/state/idempotency-record.ts';
  * - `errors`: the error that an idempotency record keeps for a retry, or a connector's dead letter. Its message can
  *   name a key, and that of a dead letter can quote a value.
  */
-export type LeftoverKind = 'values' | 'keys' | 'rules' | 'errors';
+type LeftoverKind = 'values' | 'keys' | 'rules' | 'errors';
 
 export interface Leftover {
   readonly kind: LeftoverKind;
