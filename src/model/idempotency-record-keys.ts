@@ -9,12 +9,9 @@
 import { digest128, utf8 } from './base/bytes.ts';
 import { compareUtf8 } from './base/compare-utf8.ts';
 import { findCallerGroup, toGroupedCaller } from './base/fair-share.ts';
-import { isInternalRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.ts';
+import { isInternalRecordKey, RECORD_PREFIX, RECORD_TTL_MS } from './base/idempotency-key-prefix.ts';
 
-export { isInternalRecordKey, RECORD_PREFIX };
-
-/** How long an idempotency record is kept, in milliseconds. */
-export const RECORD_TTL_MS = 600_000;
+export { isInternalRecordKey, RECORD_PREFIX, RECORD_TTL_MS };
 
 const CALLER_LENGTH = 11;
 const DIGEST_LENGTH = 22;

@@ -1,6 +1,7 @@
 /* The result of `compact` in words, for the command line and the console. */
 import type { CompactionResult, KeptData } from '../contract/schemas/compaction.ts';
-import { formatList, formatSize, pluralize } from './format.ts';
+import { RECORD_TTL_MS } from '../model/base/idempotency-key-prefix.ts';
+import { formatDuration, formatList, formatSize, pluralize } from './format.ts';
 
 const NOUNS: Readonly<Record<KeptData['kind'], string>> = {
   values: 'expired or replaced value',
@@ -28,9 +29,14 @@ export function listCompactionNotes(
   return notes;
 }
 
-function describeReason({ reason, waitingFor }: KeptData, quote: (name: string) => string): string {
+function describeRetention(kind: KeptData['kind']): string {
+  if (kind === 'errors') return `for about ${formatDuration(RECORD_TTL_MS)}, for a retry of the call`;
+  return 'for up to gossip.evictAfterMs (7 days by default)';
+}
+
+function describeReason({ kind, reason, waitingFor }: KeptData, quote: (name: string) => string): string {
   if (reason === 'consumer') return 'until a durable consumer or a connector has caught up';
-  if (reason === 'retention') return 'until the retention time has passed';
+  if (reason === 'retention') return describeRetention(kind);
   const names = waitingFor.map(({ id, name }) => quote(name ?? id));
   return `until this peer is in sync with ${formatList(names)}`;
 }

@@ -19,7 +19,7 @@ export const keptData = z.strictObject({
   reason: z
     .enum(['members', 'consumer', 'retention'])
     .describe(
-      '`members`: those in `waitingFor` have not confirmed the writes. `consumer`: a durable consumer or a connector has not read them. `retention`: their retention time has not passed',
+      '`members`: those in `waitingFor` have not confirmed the writes. `consumer`: a durable consumer or a connector has not read them. `retention`: peers keep them for up to `gossip.evictAfterMs`, or `errors` for the lifetime of an idempotency key. The TTL of the bucket does not apply',
     ),
   waitingFor: z.array(peerRef),
 });

@@ -1,7 +1,10 @@
 /*
- * The key prefix reserved for idempotency records. The browser client loads this file, so the file must not
+ * The key prefix and the lifetime of idempotency records. The browser client loads this file, so the file must not
  * import anything.
  */
+
+/** How long an idempotency record is kept, in milliseconds. */
+export const RECORD_TTL_MS = 600_000;
 
 /** The first UTF-16 code unit of `RECORD_PREFIX`. Testing it rules out almost every key quickly. */
 const PREFIX_FIRST_UNIT = 0xdbff;
