@@ -322,6 +322,8 @@ export interface CellUpdate {
   readonly bucket: BucketName;
   /** The write that was applied, or that was removed without a replacement. */
   readonly entry: Entry;
+  /** Whether `entry` was removed. The cells cannot show that, because a policy may resolve their entries to others. */
+  readonly isRemoval?: boolean;
   /** The current writes of the key before the change. */
   readonly before: Cell;
   /** The current writes of the key after the change. */

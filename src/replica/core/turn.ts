@@ -280,7 +280,10 @@ export class Turn {
     const isRecordConflict = policy.mergesFields && (before.length > 1 || after.length > 1);
     if (isRecordConflict) this.emit({ kind: 'recordConflict', bucket, key: entry.key, cell: after });
     const { oldView, cell, isVisible, isAbsentDelete } = compareCells(policy, before, after, removed, added);
-    if (isVisible) this.#recordChange({ bucket: name, entry, before: oldView, cell, from: this.source });
+    if (isVisible) {
+      const change: CellUpdate = { bucket: name, entry, before: oldView, cell, from: this.source };
+      this.#recordChange(added.length === 0 ? { ...change, isRemoval: true } : change);
+    }
     if (isAbsentDelete) this.#recordAbsentDelete(name, entry.key);
   }
 

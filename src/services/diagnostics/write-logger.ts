@@ -97,10 +97,10 @@ export class WriteLogger implements EngineListener {
     this.#onLog({ level: 'info', event: 'writes-omitted', message });
   }
 
-  #describeChange({ bucket, entry, cell }: CellUpdate): string {
+  #describeChange({ bucket, entry, isRemoval }: CellUpdate): string {
     const name = toUserName(bucket);
     const place = name === DEFAULT_BUCKET ? '' : ` in ${name}`;
-    const isWrite = hasValue(entry) && cell.includes(entry);
+    const isWrite = hasValue(entry) && !isRemoval;
     // The store key of a set contains a member, which is a value.
     if (this.#engine.bucket(bucket).policy.storesSetMembers) {
       return `${isWrite ? 'sadd' : 'srem'} ${quote(splitSetMemberKey(entry.key).key)}${place}`;
@@ -109,14 +109,14 @@ export class WriteLogger implements EngineListener {
   }
 
   #createFormatter(change: CellUpdate): PendingLine['format'] {
-    const { bucket, entry, cell, from } = change;
+    const { bucket, entry, isRemoval, from } = change;
     const action = this.#describeChange(change);
     if (this.#engine.bucket(bucket).policy.usesConsensus) return () => `${action}: committed by the voters`;
     if (!from) return () => `${action}: made here`;
     const neighbour = this.#engine.inspector.identifyPeer(from.peer).name ?? 'an unknown peer';
     const arrival = `received from ${neighbour}${from.via === 'push' ? '' : ' (catching up)'}`;
     // A repair can remove a value without the delete. `entry` is then the removed write.
-    if (hasValue(entry) && !cell.includes(entry)) return () => `${action}: ${arrival}`;
+    if (hasValue(entry) && isRemoval) return () => `${action}: ${arrival}`;
     const { writerId, stamp } = entry;
     return (canWait) => {
       const origin = this.#engine.inspector.identifyWriter(writerId)(stamp)?.name ?? undefined;

@@ -190,7 +190,60 @@ test('a backup, a restore and an export have the whole object with its TTL and t
   }
 });
 
+async function expectCounts(peer: Peer, keys: number): Promise<void> {
+  expect(await peer.count()).toBe(keys);
+  expect((await peer.status()).buckets['default']?.keys).toBe(keys);
+}
+
+test('the key counts of records are right after a merge', async () => {
+  const { office, shop, apart } = await openSites();
+  await office.set('patched', { n: 1 }, { ttlMs: 1e7 });
+  await office.set('deleted', { n: 1 });
+  await office.set('renewed', { n: 1 });
+  await apart(async () => {
+    for (const key of ['patched', 'deleted', 'renewed']) await shop.patch(key, { n: 2 });
+    await office.patch('patched', { m: 2 });
+    await office.delete('deleted');
+    await office.touch('renewed', { ttlMs: 1e7 });
+  });
+  for (const peer of [office, shop]) {
+    await eventuallyPasses('the records are merged', () => expectCounts(peer, 2));
+  }
+});
+
 describe('at one peer', () => {
+  test('the writer of a record with a TTL counts it as a key, until it is gone', async () => {
+    const peer = await fixture.open('one');
+    await peer.set('a', { n: 1 }, { ttlMs: 5_000 });
+    await peer.set('b', { n: 1 }, { ttlMs: 1e7 });
+    await peer.set('c', { n: 1 });
+    await expectCounts(peer, 3);
+    await peer.patch('a', { n: 2 });
+    await peer.touch('c', { ttlMs: 1e7 });
+    await expectCounts(peer, 3);
+    expect((await peer.status()).buckets['default']?.tombstones).toBe(0);
+    await peer.delete('b');
+    await expectCounts(peer, 2);
+    await sleep(5_100);
+    await expectCounts(peer, 1);
+  });
+
+  test('a view and a cache follow the writes and the expiry of a record with a TTL', async () => {
+    const peer = await fixture.open('one');
+    await peer.set('a', { n: 1 });
+    const client = fixture.track(await connect(peer.url, { cache: [{ prefix: 'a' }] }));
+    const view = client.view();
+    await eventuallyPasses('the view is loaded', async () => expect(view.get('a')).toEqual({ n: 1 }));
+    await client.get('a');
+    await peer.set('a', { n: 2 }, { ttlMs: 3_000 });
+    await eventuallyPasses('the write arrives', async () => {
+      expect(view.get('a')).toEqual({ n: 2 });
+      expect(await client.get('a')).toEqual({ n: 2 });
+    });
+    await sleep(3_100);
+    expect(view.get('a')).toBeUndefined();
+  });
+
   test('a record has a TTL, tags and versions, and survives a restart', async () => {
     const peer = await fixture.open('one');
     const { version } = await peer.set('a', { n: 1 }, { ttlMs: 1000, tags: ['t'], ifVersion: null });

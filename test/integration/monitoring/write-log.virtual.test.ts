@@ -33,6 +33,13 @@ function listMessages({ log }: TestPeer, event = 'write'): string[] {
 const waitForWrites = (peer: TestPeer, count: number): Promise<unknown> =>
   eventually(`${peer.name} has logged ${count} writes`, () => listMessages(peer).length >= count);
 
+test('a peer logs the write of a record as a write', async () => {
+  const one = await start('one', { buckets: { default: { policy: 'record' } } });
+  await one.value('set', 'latte', { price: 500 });
+  await waitForWrites(one, 1);
+  expect(listMessages(one)).toEqual(['write "latte": made here']);
+});
+
 test('a peer logs the key, the origin and the neighbour of each write, but no value', async () => {
   const one = await start('one');
   const two = await start('two', { peers: [one.url], log: {} });
