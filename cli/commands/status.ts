@@ -111,10 +111,9 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.hash,
     { styled: formatBucketState(bucket, info, status) },
   ]);
-  for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {})) {
+  for (const [bucket, { policy }] of Object.entries(status.placement ?? {})) {
     if (Object.hasOwn(status.buckets, bucket)) continue;
-    const state = access === 'none' ? 'held by other peers, not usable here' : 'held by other peers';
-    buckets.push([bucket, policy, '-', '-', state]);
+    buckets.push([bucket, policy, '-', '-', { styled: formatRemoteBucketState(bucket, status) }]);
   }
   const parts = [
     lines.join('\n'),
@@ -159,12 +158,27 @@ function formatProblems(status: Status): string[] {
   const writeErrors = Object.values(buckets).flatMap(({ writeError }) => writeError ?? []);
   const isReportedSeparately = (code: string): boolean => readOnly || code === 'MEMORY_FULL';
   const errors = writeErrors.filter(({ code }) => !isReportedSeparately(code)).map(formatFailure);
+  const warnings = bucketWarnings.filter(
+    ({ bucket, code }) => code !== 'unavailable' || !awaitsLink(bucket, status),
+  );
   return [
-    ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
+    ...new Set([...errors, ...warnings.map(formatWarning)]),
     ...limitWarnings.map(({ message, hint }) => colors.yellow(formatName(`${message}; ${hint}`))),
     ...refusedPeers.map(({ code, reason }) => colors.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => colors.yellow(formatName(describeReplacedMember(member)))),
   ];
+}
+
+/** Whether a bucket is unavailable only because this peer is offline and holds no part of it. Its row says so. */
+function awaitsLink(bucket: string, status: Status): boolean {
+  const summary = status.placement?.[bucket];
+  return isOffline(status) && summary?.access === 'forwarded' && summary.copies.complete > 0;
+}
+
+function formatRemoteBucketState(bucket: string, status: Status): string {
+  if (status.placement?.[bucket]?.access === 'none') return 'held by other peers, not usable here';
+  if (awaitsLink(bucket, status)) return colors.yellow('held by other peers, calls fail while offline');
+  return 'held by other peers';
 }
 
 function formatAbsentPeers(status: Status): string[] {

@@ -1,6 +1,7 @@
 import type { NamedBucketWarning } from '../../contract/schemas/buckets.ts';
 import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../contract/schemas/diagnostics.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
+import { formatList } from '../format.ts';
 import { listRespondingPeers } from './peer-conditions.ts';
 
 export interface ReportedWarning extends NamedBucketWarning {
@@ -17,7 +18,14 @@ export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarnin
       reported.peers.add(name);
     }
   }
-  return [...all.values()];
+  return Array.from(all.values(), nameReporters);
+}
+
+/** In a report about the cluster, "this peer" would read as the peer that was asked. */
+function nameReporters(warning: ReportedWarning): ReportedWarning {
+  const { peers, message } = warning;
+  const subject = `${formatList([...peers])} ${peers.size === 1 ? 'reaches' : 'reach'}`;
+  return { ...warning, message: message.replace(/^this peer reaches/, () => subject) };
 }
 
 /**

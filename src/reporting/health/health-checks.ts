@@ -54,20 +54,29 @@ function describeFarSide({ self, clock }: ClusterStatus, groups: CheckInput['gro
   return phrases.length === 0 ? '' : ` At this peer, ${phrases.slice(0, MAX_DATED_MEMBERS).join('; ')}.`;
 }
 
-const checkPartitions: Check = ({ clusterStatus, groups }) => {
+function describePartition({ clusterStatus, groups }: CheckInput): string {
   const [main = [], second = []] = groups;
-  const [isolated] = second;
-  if (!isolated) return undefined;
-  const isAlone = groups.length === 2 && second.length === 1 && main.length > 1;
+  if (main.length === 1) return `${formatList(listNames(groups.flat()))} are cut off from each other`;
+  const isAlone = groups.length === 2 && second.length === 1;
+  if (isAlone) return `${formatList(listNames(second))} is cut off from the others`;
   const sizes = formatList(
     groups.map(({ length }) => String(length)),
     Infinity,
   );
+  const sentence = `The network is partitioned into groups of ${sizes} peers`;
+  const ungrouped = clusterStatus.peers.length - groups.flat().length;
+  return ungrouped === 0
+    ? sentence
+    : `${sentence}, not counting ${formatNumber(ungrouped)} whose side is unknown`;
+}
+
+const checkPartitions: Check = (cluster) => {
+  const { clusterStatus, groups } = cluster;
+  const isolated = groups[1]?.[0];
+  if (!isolated) return undefined;
   return {
     state: 'cut',
-    sentence: isAlone
-      ? `${isolated.name} is cut off from the others`
-      : `The network is partitioned into groups of ${sizes} peers`,
+    sentence: describePartition(cluster),
     detail: `Each side keeps serving reads and writes, and catches up when the partition heals.${describeFarSide(clusterStatus, groups)}`,
     remedy: clusterStatus.demo?.links.some((link) => link.cut) ? { do: 'heal' } : suggestInspecting(isolated),
   };
@@ -250,12 +259,13 @@ const checkBucketWarnings =
     });
     if (!first) return undefined;
     const { bucket, message, hint, peers } = first;
+    const startsWithName = peers.values().some((name) => message.startsWith(name));
     const more =
       others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'similar problem')}.` : '';
     return {
       state: isBlocking ? 'fault' : 'behind',
       severity: isBlocking ? 'error' : 'warning',
-      sentence: message.charAt(0).toUpperCase() + message.slice(1),
+      sentence: startsWithName ? message : message.charAt(0).toUpperCase() + message.slice(1),
       detail: `${isBlocking ? 'Requests fail at' : 'Reported by'} ${formatList([...peers])}.${more}`,
       hint,
       remedy: { do: 'place', bucket },

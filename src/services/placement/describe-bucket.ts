@@ -116,7 +116,11 @@ export function createUnavailableError(
   isOffline = false,
 ): RumeurError {
   const subject = formatShard(bucket, shard);
-  const states = holders.map(({ id, name, state }) => `${name ?? id} (${state})`);
+  const states = holders.map(({ id, name, state, reachable }) => {
+    // An offline peer may not have suspected the holder yet.
+    const isUnreachable = !reachable || (isOffline && state === 'serving');
+    return `${name ?? id} (${isUnreachable ? 'unreachable' : state})`;
+  });
   const advice =
     states.length === 0
       ? 'this peer knows no holder. Retry'

@@ -6,6 +6,7 @@ import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
+import { waitForHolders } from '../../tools/wait-for-holders.ts';
 
 useVirtualTime();
 
@@ -118,6 +119,41 @@ test.each([
   expect(status).not.toMatch(/catching up|warning/);
   for (const command of [['status'], ['getPeers'], ['status', '--cluster'], ['doctor']]) {
     expect(await run(till, ...command)).not.toMatch(DESTRUCTIVE);
+  }
+});
+
+test('a till that is cut off says calmly which buckets it cannot use', async () => {
+  const { hq, line, lyon } = await openChain();
+  await hq.createBucket('orders-nice', { on: ['role=hq', 'shop=nice'] });
+  await waitForHolders(lyon, 'orders-nice', ['hq', 'nice']);
+  line.partition();
+  await waitForState(lyon, 'hq', 'down');
+  await waitForState(lyon, 'nice', 'down');
+  const status = await run(lyon, 'status');
+  expect(status).not.toMatch(/BUCKET_UNAVAILABLE|serving/);
+  expect(status).toMatch(/orders-nice .* held by other peers, calls fail while offline/);
+  expect(await readMetrics(lyon)).toMatch(/writable\{bucket="orders-nice"\} 0/);
+  await expect(lyon.get('order:1', { bucket: 'orders-nice' })).rejects.toMatchObject({
+    code: 'BUCKET_UNAVAILABLE',
+    hint: expect.stringContaining('hq (unreachable), nice (unreachable)'),
+  });
+});
+
+test('doctor names the shop that lacks a bucket, if the office is down', async () => {
+  const hq = await fixture.open('hq', { gossip, labels: { role: 'hq' } });
+  const lyon = await fixture.open('lyon', { gossip, peers: [hq.url], labels: { shop: 'lyon' } });
+  const nice = await fixture.open('nice', { gossip, peers: [hq.url] });
+  await waitForState(lyon, 'nice', 'alive');
+  await hq.createBucket('orders-lyon', { on: ['role=hq', 'shop=lyon'] });
+  for (const shop of [lyon, nice]) await waitForHolders(shop, 'orders-lyon', ['hq', 'lyon']);
+  await hq.close();
+  await waitForState(nice, 'lyon', 'down');
+  await eventually('the shops have started', async () => (await nice.status()).uptimeMs > 3_000);
+  for (const command of [['doctor'], ['status', '--cluster']]) {
+    const output = await run(lyon, ...command);
+    expect(output).toMatch(/nice reaches no complete copy of bucket 'orders-lyon'/);
+    expect(output).toContain('lyon and nice are cut off from each other');
+    expect(output).not.toMatch(/this peer reaches/i);
   }
 });
 

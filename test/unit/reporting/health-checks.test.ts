@@ -238,7 +238,7 @@ test.each<[string, Change, ...string[]]>([
       clockAhead(5, 60_000),
       carts(1, { conflicts: 3 }),
     ),
-    'The network is partitioned into groups of 4 and 2 peers',
+    'The network is partitioned into groups of 4 and 2 peers, not counting 2 whose side is unknown',
     'The disk of peer6 is full',
     'peer4 is down, for 2 min',
     'peer2 has a different policy for the bucket carts',

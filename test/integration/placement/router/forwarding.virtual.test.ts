@@ -119,7 +119,7 @@ test('a lost reply makes a write unknown, and an unreachable holder is named', a
   await expect(hits.get('n')).rejects.toMatchObject({
     code: 'BUCKET_UNAVAILABLE',
     message: expect.stringContaining("'hits'"),
-    hint: expect.stringContaining('a (serving)'),
+    hint: expect.stringContaining('a (unreachable)'),
   });
   expect(await a.bucket('hits').get('n')).toBe(2);
 });
