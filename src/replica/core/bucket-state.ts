@@ -1,5 +1,7 @@
 import type { BucketName, LinkId, PeerId, WriterId } from '../../model/base/ids.ts';
 import type { Intervals } from '../../model/base/intervals.ts';
+import { getCellKey, hasPermanent } from '../../model/cell.ts';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import type { SetHash } from '../../model/state-hash.ts';
 import type { CopyState } from '../../model/placement/copy-state.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
@@ -121,6 +123,18 @@ function indexConflicts(policy: Policy, stored: StoredBucket | undefined): Confl
   return new ConflictIndex(stored?.findSiblingCells?.());
 }
 
+/** The store counts a key if any of its entries is permanent, but their merge may be deleted or have a TTL. */
+function countPermanentKeys(policy: Policy, stored: StoredBucket): number {
+  let count = stored.permanentKeys;
+  if (!policy.mergesFields) return count;
+  for (const cell of stored.findSiblingCells?.() ?? []) {
+    if (isInternalRecordKey(getCellKey(cell))) continue;
+    if (hasPermanent(cell)) count--;
+    if (hasPermanent(policy.resolve(cell))) count++;
+  }
+  return count;
+}
+
 export function openBucket(
   name: BucketName,
   policyName: PolicyName,
@@ -149,7 +163,7 @@ export function openBucket(
     mayHavePurged: stored !== undefined && !gcWatermark.within(stored.vector),
     stateHash: hashTree.total,
     hashTree,
-    permanentKeys: stored?.permanentKeys ?? 0,
+    permanentKeys: stored ? countPermanentKeys(policy, stored) : 0,
     conflicts: indexConflicts(policy, stored),
     collectable: stored?.collectable ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,

@@ -1,4 +1,3 @@
-import { withoutShadowed } from '../../model/renewals-and-invalidations.ts';
 import {
   type BucketName,
   isSystemBucket,
@@ -274,12 +273,12 @@ export class Turn {
     }
     const { name, policy } = bucket;
     if (policy.isReserved?.(entry.key)) return;
-    if (hasPermanent(withoutShadowed(before))) bucket.permanentKeys--;
-    if (hasPermanent(withoutShadowed(after))) bucket.permanentKeys++;
     bucket.conflicts?.update(before, after);
     const isRecordConflict = policy.mergesFields && (before.length > 1 || after.length > 1);
     if (isRecordConflict) this.emit({ kind: 'recordConflict', bucket, key: entry.key, cell: after });
     const { oldView, cell, isVisible, isAbsentDelete } = compareCells(policy, before, after, removed, added);
+    if (hasPermanent(oldView)) bucket.permanentKeys--;
+    if (hasPermanent(cell)) bucket.permanentKeys++;
     if (isVisible) {
       const change: CellUpdate = { bucket: name, entry, before: oldView, cell, from: this.source };
       this.#recordChange(added.length === 0 ? { ...change, isRemoval: true } : change);

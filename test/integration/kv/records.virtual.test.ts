@@ -6,7 +6,7 @@ import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
 import { sleep } from '../../../src/plumbing/async/abort.ts';
 import { takeBackup } from '../../tools/backup.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
-import { eventuallyPasses } from '../../tools/eventually.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { findInFiles } from '../../tools/find-in-files.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { Proxy } from '../../tools/proxy.ts';
@@ -209,6 +209,30 @@ test('the key counts of records are right after a merge', async () => {
   for (const peer of [office, shop]) {
     await eventuallyPasses('the records are merged', () => expectCounts(peer, 2));
   }
+});
+
+test('the key counts of records are right before a merge, also after a restart', async () => {
+  const office = await fixture.open('office', { advertise: 'http://127.0.0.1:1' });
+  const line = fixture.track(await Proxy.to(office.port));
+  const shop = await fixture.open('shop', { advertise: 'http://127.0.0.1:2', peers: [line.port] });
+  await waitUntilLinked(office, shop);
+  for (const key of ['deleted', 'renewed']) await office.set(key, { n: 1 });
+  await office.whenSynced();
+  line.partition();
+  for (const key of ['deleted', 'renewed']) await office.patch(key, { n: 2 });
+  await sleep(10);
+  // The shop has the newest writes, so the office waits for its merge.
+  await shop.touch('renewed', { ttlMs: 1e7 });
+  await shop.delete('deleted');
+  line.heal();
+  await eventually('the delete arrives', async () => (await office.count()) === 1, { everyMs: 1 });
+  line.partition();
+  await expectCounts(office, 1);
+  await office.close();
+  const restarted = await fixture.open('office');
+  await eventuallyPasses('the TTLs are loaded', () => expectCounts(restarted, 1), { withinMs: 500 });
+  await sleep(11_000);
+  await expectCounts(restarted, 1);
 });
 
 describe('at one peer', () => {

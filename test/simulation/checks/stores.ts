@@ -28,7 +28,9 @@ export function checkStore(peer: SimPeer): void {
     }
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
-    const keys = cells.map(withoutShadowed).filter(hasPermanent).length;
+    const keys = cells
+      .map((cell) => bucket.policy.resolve(withoutShadowed(cell)))
+      .filter(hasPermanent).length;
     const collectable = entries.filter(
       (entry) => !isPermanent(entry) && !isInternalRecordKey(entry.key),
     ).length;
