@@ -87,7 +87,7 @@ export const record: Policy = {
   },
 
   erase(cell, selected, { before, tag }, writer) {
-    if (tag !== undefined && !hasEarlierTag(mergeCell(cell), tag, before)) return undefined;
+    if (tag !== undefined && !hasEarlierTag(cell, tag, before)) return undefined;
     const write = startWrite(getCellKey(cell), cell, true, writer);
     return finishWrite(deleteCreatedUpTo(write, findLastCreation(selected)), cell, writer);
   },
@@ -113,7 +113,10 @@ function getRuleStamp(entry: Entry, isByTag: boolean): Stamp {
 }
 
 /** A late change repeats the tags that its writer knew, and another write may have replaced them. */
-function hasEarlierTag({ content }: RecordState, tag: string, before: Stamp): boolean {
+function hasEarlierTag(cell: Cell, tag: string, before: Stamp): boolean {
+  // The tags of a record that was created after the rule must not protect the erased one.
+  const earlier = cell.filter((entry) => !hasValue(entry) || getRuleStamp(entry, false) < before);
+  const { content } = mergeCell(earlier);
   if (!content?.tags.text) return false;
   const tags = JSON.parse(content.tags.text) as string[];
   return tags.includes(tag) && toStamp(content.tags.time) < before;

@@ -140,6 +140,20 @@ test('clear removes the earlier increments, members and siblings, also after a r
   expect(await shop.incr('zoe', 1, { bucket: 'points' })).toMatchObject({ value: 24 });
 });
 
+test('a new record with an invalidated tag gets no field of the erased one', async () => {
+  const { office, shop, cut, heal } = await openPair();
+  const options = { bucket: 'people', tags: ['zoe'] };
+  await office.createBucket('people', { policy: 'record' });
+  await shop.set('max', {}, { bucket: 'people' });
+  await cut();
+  await shop.set('zoe', { phone: 'erased' }, options);
+  await tick();
+  await office.bucket('people').invalidate({ tag: 'zoe' });
+  await office.set('zoe', { name: 'Zoe' }, options);
+  await heal();
+  for (const db of [office, shop]) expect(await db.bucket('people').get('zoe')).toEqual({ name: 'Zoe' });
+});
+
 test('a peer that has joined since passes the rule on after its author is gone', async () => {
   const { office, shop, cut, heal } = await openPair();
   await cut();
