@@ -132,7 +132,8 @@ function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent |
   const amends = toVersionRef(getVersion(current));
   const isPatched = follows !== undefined && !owner;
   const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends, ...(isPatched && { follows }) };
-  const renewsBatch = current.batch !== undefined || current.meta?.renewsBatch;
+  // The version of a patch is in no version vector, so readers would wait for its batch in vain.
+  const renewsBatch = !isPatched && (current.batch !== undefined || current.meta?.renewsBatch);
   return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };
 }
 

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
 import { connect } from '../../../src/client/connect.ts';
 import type { Database, Peer } from '../../../src/index.ts';
+import { REPORT_DELAY_MS } from '../../../src/services/kv/reads/partial-batches.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
@@ -198,6 +199,17 @@ test.each(['fww', 'counter', 'set', 'siblings'])('the policy %s refuses a patch 
     code: 'UNSUPPORTED_BY_POLICY',
     message,
   });
+});
+
+test('the renewal of a value that a batch has patched delays no read', async () => {
+  const lww = peer.bucket('lww');
+  await lww.set('renewed', { a: 1 });
+  const options = { bucket: 'lww' };
+  await peer.atomic().patch('renewed', { b: 2 }, options).set('other', 3, options).commit();
+  await lww.touch('renewed', { ttlMs: 60_000 });
+  const calledAt = Date.now();
+  expect(await lww.getMany(['renewed', 'other'])).toEqual([{ a: 1, b: 2 }, 3]);
+  expect(Date.now() - calledAt).toBeLessThan(REPORT_DELAY_MS / 2);
 });
 
 test('an ephemeral key refuses a patch', async () => {
