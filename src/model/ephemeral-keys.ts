@@ -49,11 +49,10 @@ export const isRelease = (entry: Entry): boolean =>
 /** Whether an entry has a value, or represents one that its owner may recreate. Bulk deletes must remove it. */
 export const isDeletable = (entry: Entry): boolean => hasValue(entry) || isRelease(entry);
 
-/** Returns the version that a user's invalidation names. It outranks every release and recreation of the value. */
+/** Returns the version that a user's invalidation names. It outranks every patch, release and recreation of the value. */
 export function getVersionToInvalidate(entry: Entry): Version {
-  const version = getVersion(entry);
-  if (!entry.meta?.owner) return version;
-  return { stamp: version.stamp, writerId: version.writerId, seq: Number.MAX_SAFE_INTEGER };
+  const { stamp, writerId } = getVersion(entry);
+  return { stamp, writerId, seq: Number.MAX_SAFE_INTEGER };
 }
 
 /** The lowest sequence number in the version of a recreation. No real write has a number this high. */
