@@ -119,7 +119,7 @@ export class Replica {
   #storedWriterId: WriterId;
   #placementVersion = 0;
   /** The wall clock minus the monotonic clock, in the last turn. */
-  #clockGap = 0;
+  #clockGap: number | undefined;
 
   /**
    * @param stored the state of the store when it was opened
@@ -323,9 +323,10 @@ export class Replica {
   }
 
   #detectClockJump(turn: Turn): void {
-    const oldGap = this.#clockGap;
-    this.#clockGap = turn.wall - turn.now;
-    if (Math.abs(this.#clockGap - oldGap) >= CLOCK_JUMP_MS) turn.emit({ kind: 'clockJumped' });
+    const gap = turn.wall - turn.now;
+    const byMs = gap - (this.#clockGap ?? gap);
+    this.#clockGap = gap;
+    if (Math.abs(byMs) >= CLOCK_JUMP_MS) turn.emit({ kind: 'clockJumped', byMs });
   }
 
   /**

@@ -57,6 +57,21 @@ test('the time stops at a cut, survives a crash of the office, and advances afte
   expect(getTime(office, shop)).toBeGreaterThan(healedAt);
 });
 
+test('the time follows a clock that is set back during a cut, also after a crash', () => {
+  const { world, run, peers } = openSites([[], [0], [0]], [{ skewMs: 50_000 }]);
+  const [office, shop] = peers;
+  const cutAt = world.time;
+  world.network.partition(office, shop);
+  run(MINUTE_MS);
+  Object.assign(office.options, { skewMs: 0 });
+  run(MINUTE_MS);
+  const time = getTime(office, shop);
+  expect(time).toBeGreaterThan(cutAt - 15_000);
+  expect(time).toBeLessThanOrEqual(cutAt);
+  restart(office, 1);
+  expect(getTime(office, shop)).toBe(time);
+});
+
 test('a clean stop keeps the time of an idle member', () => {
   const { run, peers } = openSites([[], [0], [0]]);
   const [office, shop] = peers;

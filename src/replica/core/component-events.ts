@@ -110,8 +110,8 @@ export type ReplicaEvent =
   /** The disk of this peer counts towards its own quorums, so it requests an ack from itself too. */
   | { readonly kind: 'ownAckWanted'; readonly request: AckRequest }
   | { readonly kind: 'ownAck'; readonly response: AckResponse }
-  /** The wall clock has jumped since the last turn. */
-  | { readonly kind: 'clockJumped' }
+  /** The wall clock has jumped since the last turn. `byMs` is negative if it was set back. */
+  | { readonly kind: 'clockJumped'; readonly byMs: number }
   /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A link has become near or far. */

@@ -119,10 +119,12 @@ export class MemberProgress {
   /** @param ping the ping that the reports answer. They were made after it was sent. */
   onReports(turn: Turn, link: Link, reports: readonly ProgressReport[], ping: PendingPing): void {
     const { members, self } = this.#core;
+    // The clock may have been set back since the ping.
+    const sentAt = Math.min(ping.wall, turn.wall - (turn.now - ping.sentAt));
     for (const { peer: relayedPeer, number, ageMs, unannounced } of reports) {
       const peer = relayedPeer ?? link.hello?.peer;
       if (peer === undefined || peer === self.peer || !members.get(peer)) continue;
-      const report = { number, unannounced, mono: ping.sentAt - ageMs, wall: Math.floor(ping.wall - ageMs) };
+      const report = { number, unannounced, mono: ping.sentAt - ageMs, wall: Math.floor(sentAt - ageMs) };
       const previous = this.#reports.get(peer);
       if (previous && previous.mono >= report.mono) continue;
       // Under load, each report names writes that are in transit. Those of the previous one have arrived by now.
@@ -190,6 +192,16 @@ export class MemberProgress {
         ([bucket, dots]) => bucket === name && dots.size > 0,
       );
       if (hasWrites) this.#clear(peer);
+    }
+  }
+
+  /** The times were read from the former clock. After a step back, they would be later than the truth. */
+  onClockJumped(byMs: number): void {
+    if (byMs > 0) return;
+    this.#reports.clear();
+    for (const [peer, time] of this.#completeUpTo) {
+      this.#completeUpTo.set(peer, Math.max(0, Math.floor(time + byMs)));
+      this.#store(peer);
     }
   }
 

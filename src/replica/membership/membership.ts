@@ -113,6 +113,7 @@ export class Membership implements Component {
         this.collector.forget(bucket);
         publisher.onBucketClosed(turn, bucket);
       },
+      clockJumped: (_turn, { byMs }) => progress.onClockJumped(byMs),
       copyChanged: (turn) => publisher.onCopiesChanged(turn.now),
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
