@@ -12,6 +12,7 @@ import type { Turn } from '../core/turn.ts';
 import { type BucketRules, MAX_RULE_ENTRIES } from '../state/bucket-rules.ts';
 import { collectRules, removeRuleEntry } from '../state/collect-rules.ts';
 import { mayApplyRules } from '../sync/may-apply-rules.ts';
+import { dropFutureRules } from './drop-future-rules.ts';
 import { addToOpenPage, isPageDue, readRules, writePage } from './rule-pages.ts';
 
 /** The memory limit for the rule indexes of all buckets. It is enough for about 60,000 tags or prefixes. */
@@ -57,6 +58,8 @@ export class RuleKeeper implements Component {
       if (isRuleKey(key) && bucket.policy.erase) this.#onRecorded(turn, bucket, key, cell);
     },
     rulesPending: (turn, { bucket }) => this.#schedule(turn, bucket),
+    linked: (turn) => dropFutureRules(this.#core, turn, this.#buckets.keys()),
+    clockJumped: (turn) => dropFutureRules(this.#core, turn, this.#buckets.keys()),
   };
   readonly inputs: InputHandlers = {
     rulesApplied: (turn, { bucket: name, rules }) => {

@@ -127,6 +127,18 @@ export class BucketRules {
     }
   }
 
+  /** Removes the rules with a later time than `limit` from the memory. The caller removes their entries. */
+  dropLaterThan(limit: number): void {
+    for (const rule of this.index.values()) {
+      if (rule.before <= limit) continue;
+      this.index.delete(rule);
+      this.#pendingRules.delete(rule);
+    }
+    this.batch &&= { ...this.batch, rules: this.batch.rules.filter(({ before }) => before <= limit) };
+    this.latest = Math.min(this.latest, limit);
+    this.unindexedUpTo = Math.min(this.unindexedUpTo, limit);
+  }
+
   #markUnindexed(source: RuleSource, before: number): void {
     source.isIndexed = false;
     this.unindexedUpTo = Math.max(this.unindexedUpTo, before);
