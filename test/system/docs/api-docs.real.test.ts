@@ -23,6 +23,7 @@ beforeAll(async () => {
     visits: { policy: 'counter' },
     tags: { policy: 'set' },
     locks: { policy: 'leader' },
+    record: { policy: 'record' },
   } as const;
   // Enable security, because some operations are only available on a secure peer.
   peer = await peers.open('a', {
@@ -105,6 +106,7 @@ describe('the /docs page', () => {
       let example = readsBackup ? shown.replace('V1StGXR8_Z5jdHi6B-myT', await startBackup()) : shown;
       if (shown.includes('5f3a9c01')) example = shown.replace('5f3a9c01', (await peer.invite()).id);
       await peer.set('city', 'Lyon');
+      await peer.set('city', { name: 'Lyon' }, { bucket: 'record' });
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
       if (/Bucket"|\/buckets\//.test(example)) {
