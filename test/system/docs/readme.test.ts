@@ -27,7 +27,7 @@ const PAGES = readPages().filter(({ path }) =>
  * file.
  */
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
-  'docs/guides/client.md js': 'test/integration/library/remote-client.virtual.test.ts',
+  'docs/guides/client.md js': 'test/integration/library/client-bundle.real.test.ts',
   'docs/guides/backup.md bash': 'test/system/backup/s3.real.test.ts',
   'docs/guides/changes.md html': 'test/system/browser/many-tabs.real.test.ts',
   'docs/guides/sinks.md javascript': 'test/system/connectors/nats.real.test.ts',
