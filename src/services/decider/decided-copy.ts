@@ -91,6 +91,17 @@ export class DecidedCopy {
     this.#dependencies.recentWrites.recordDecided(this.#name, dots);
   }
 
+  /**
+   * Waits briefly for writes that the decider has made for this peer, and then until they are as durable here as an
+   * own write. A site that restarts offline thus has what it has acknowledged. It never rejects.
+   */
+  async awaitStored(dots: VersionVector): Promise<void> {
+    if (!(await this.awaitWrites(dots))) return;
+    const { engine } = this.#dependencies;
+    // If this disk fails, the decider still has the writes.
+    await Promise.try(() => engine.write(this.#name, [], () => undefined)).catch(() => undefined);
+  }
+
   /** Waits briefly for writes of other peers, and returns whether they have arrived. It never rejects. */
   async awaitWrites(dots: VersionVector): Promise<boolean> {
     const { engine } = this.#dependencies;

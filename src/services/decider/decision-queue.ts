@@ -160,7 +160,7 @@ export class DecisionQueue {
   async #settle(batch: readonly QueuedWrite[], { outcomes, outputs }: Decisions): Promise<void> {
     const lastDeadline = Math.max(...batch.map(({ deadline }) => deadline));
     this.#copy.recordDecided(outputs);
-    await waitAtMost(this.#copy.awaitWrites(outputs), lastDeadline - performance.now());
+    await waitAtMost(this.#copy.awaitStored(outputs), lastDeadline - performance.now());
     for (const [i, { resolve, reject }] of batch.entries()) {
       const outcome = outcomes[i];
       if (outcome instanceof RumeurError) reject(outcome);
