@@ -12,7 +12,7 @@ type Patch = readonly [file: string, from: string | RegExp, to: string];
 export const INCOMPATIBLE_RELEASE: readonly Patch[] = [
   ['model/base/package-version', /VERSION = '(.*)'/, "VERSION = '$1-next'"],
   ['protocol/limits', /(PROTOCOL_M(?:IN|AX)) = \d+/g, `$1 = ${PROTOCOL_MAX + 1}`],
-  ['storage/metadata/metadata-records', /LOG_FORMAT = \d+/, `LOG_FORMAT = ${LOG_FORMAT + 1}`],
+  ['storage/metadata/metadata-records', /LOG_FORMAT = \d+/g, `LOG_FORMAT = ${LOG_FORMAT + 1}`],
 ];
 
 /** Bundles the current sources with patches. @throws if a patch no longer applies */

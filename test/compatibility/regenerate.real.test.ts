@@ -6,10 +6,10 @@ import { CURRENT_FORMATS, explainFailure, GOLDEN, readJson } from './golden-file
 import { regenerate } from './regenerate.ts';
 import type { DescribedBackup } from './sample-backup.ts';
 
-function listBackupFields(folder: string): string[][] {
+function listBackupFields(folder: string): Set<string> {
   const path = join(folder, `backup-${CURRENT_FORMATS.backup}`, 'content.json');
   const { header } = readJson(path) as DescribedBackup;
-  return [header, ...header.buckets].map((part) => Object.keys(part));
+  return new Set([header, ...header.buckets].map((part) => Object.keys(part).join()));
 }
 
 test('regeneration writes an unreleased format, and never a released one', async () => {

@@ -40,6 +40,8 @@ inBrowser('the first look at the console', (visit) => {
     'a hint shows its command as code, and starts it as the login command starts',
     async () => {
       const peer = await fixture.open('one');
+      // A peer without any neighbour may be offline itself, and suggests no command.
+      await fixture.open('two', { peers: [peer.url] });
       const gone = await fixture.open('gone', { peers: [peer.url] });
       await gone.whenSynced();
       const page = await visit(peer.url);
