@@ -36,8 +36,14 @@ describe('messages', () => {
   });
 
   test('ignores extra fields from later versions', () => {
-    const extended = packList([TYPE.ping, 1, 2, 3, 'new', [[]]]);
-    expect(decodeMessage(extended)).toEqual({ type: 'ping', id: 1, clock: 2, newHops: 3 });
+    const extended = packList([TYPE.ping, 1, 2, 3, true, 'new', [[]]]);
+    expect(decodeMessage(extended)).toEqual({
+      type: 'ping',
+      id: 1,
+      clock: 2,
+      newHops: 3,
+      wantsRelayed: true,
+    });
   });
 
   test('truncates a long reason at a character boundary', () => {

@@ -22,7 +22,7 @@ function openQueue(decide: (request: DecisionRequest) => Promise<Decisions>): ()
   const copy = {
     findError: () => undefined,
     listInputs: () => new VersionVector(),
-    awaitWrites: () => Promise.resolve(true),
+    awaitStored: () => Promise.resolve(),
     recordDecided: () => undefined,
     execute: () => 'here',
   };
