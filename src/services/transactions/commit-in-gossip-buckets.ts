@@ -117,9 +117,7 @@ class GossipCommit {
     const handle: PartHandler = (staged) => this.#handlePart(part, index, staged);
     try {
       const narrowed = sessions.narrow(this.#options, part.bucket);
-      // Every attempt has the same first part, so only its bucket must decide the idempotency key.
-      const requested = index === 0 ? narrowed : { ...narrowed, idempotencyKey: undefined };
-      const options = configuredDefaults.apply(OPERATION_TABLE.batch, requested as Options);
+      const options = configuredDefaults.apply(OPERATION_TABLE.batch, narrowed);
       return await PART.execute(this.#caller, [part.ops, handle], options);
     } catch (thrown) {
       // The other parts must not wait for this one.
