@@ -13,8 +13,7 @@ const CONFIG_REVISION = 1;
 /** Names the feature in errors. */
 export const BUCKET_TTL_FEATURE = "a bucket's default TTL";
 
-const listExpiringPolicies = (): PolicyName[] =>
-  POLICIES.filter((policy) => getPolicy(policy).canExpire);
+const listExpiringPolicies = (): PolicyName[] => POLICIES.filter((policy) => getPolicy(policy).canExpire);
 
 /** @throws RumeurError `UNSUPPORTED_BY_POLICY`, `ARGUMENT_INVALID` if the bucket cannot have a default TTL */
 export function checkCanHaveTtl(name: string, policy: PolicyName): void {

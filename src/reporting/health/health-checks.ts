@@ -42,6 +42,12 @@ const suggestInspecting = ({ name }: ClusterPeer): Remedy => ({ do: 'inspect', p
 const pickForm = (subjects: readonly unknown[], one: string, several: string): string =>
   subjects.length === 1 ? one : several;
 
+/** Capitalises a text, unless it starts with the name of a peer. */
+function toSentence(text: string, names: IteratorObject<string>): string {
+  const startsWithName = names.some((name) => text.startsWith(name));
+  return startsWithName ? text : text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /** A finding states the times of at most this many members. */
 const MAX_DATED_MEMBERS = 3;
 
@@ -259,13 +265,12 @@ const checkBucketWarnings =
     });
     if (!first) return undefined;
     const { bucket, message, hint, peers } = first;
-    const startsWithName = peers.values().some((name) => message.startsWith(name));
     const more =
       others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'similar problem')}.` : '';
     return {
       state: isBlocking ? 'fault' : 'behind',
       severity: isBlocking ? 'error' : 'warning',
-      sentence: startsWithName ? message : message.charAt(0).toUpperCase() + message.slice(1),
+      sentence: toSentence(message, peers.values()),
       detail: `${isBlocking ? 'Requests fail at' : 'Reported by'} ${formatList([...peers])}.${more}`,
       hint,
       remedy: { do: 'place', bucket },

@@ -257,7 +257,8 @@ describe('at one peer', () => {
     await peer.set('a', { n: 1 });
     const client = fixture.track(await connect(peer.url, { cache: [{ prefix: 'a' }] }));
     const view = client.view();
-    await eventuallyPasses('the view is loaded', async () => expect(view.get('a')).toEqual({ n: 1 }));
+    await eventually('the view is loaded', () => view.get('a'));
+    expect(view.get('a')).toEqual({ n: 1 });
     await client.get('a');
     await peer.set('a', { n: 2 }, { ttlMs: 3_000 });
     await eventuallyPasses('the write arrives', async () => {
