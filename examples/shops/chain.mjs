@@ -2,7 +2,6 @@
 import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Peer } from 'rumeur';
 import { addProduct, createBuckets, deliver } from './books.mjs';
 import { openLine } from './line.mjs';
@@ -10,13 +9,6 @@ import { openLine } from './line.mjs';
 export const SHOPS = ['lyon', 'nice'];
 const PRODUCTS = { espresso: { name: 'Espresso', price: 200 }, latte: { name: 'Latte', price: 450 } };
 const FIRST_DELIVERY = 100;
-const POLL_MS = 50;
-
-/** Whether the office knows up to when it has the writes of each shop. @param {Peer} office */
-async function hasHeardFromShops(office) {
-  const members = await office.getPeers();
-  return SHOPS.every((shop) => members.some(({ name, completeUpTo }) => name === shop && completeUpTo));
-}
 
 export async function openChain() {
   const folder = await mkdtempDisposable(join(tmpdir(), 'rumeur-shops-'));
@@ -51,7 +43,6 @@ export async function openChain() {
     for (const shop of SHOPS) await deliver(office, shop, id, FIRST_DELIVERY);
   }
   await whenSynced();
-  while (!(await hasHeardFromShops(office))) await sleep(POLL_MS);
 
   async function close() {
     await Promise.all(peers.map((peer) => peer.close()));
