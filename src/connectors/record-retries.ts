@@ -1,6 +1,6 @@
 /**
  * Some failures of a record do not show whether the record or the target is at fault, such as HTTP 400 or 500.
- * This file has the state for them. See "Ambiguous failures" in docs/internals/connectors.md.
+ * This file has the state for them. See "Ambiguous failures" in docs/internals/decisions.md.
  */
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { toKeyText } from './records.ts';

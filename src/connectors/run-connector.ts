@@ -1,4 +1,4 @@
-/** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
+/** Runs one connector while it holds the connector's lock. See docs/internals/decisions.md. */
 import { hostname } from 'node:os';
 import * as z from 'zod';
 import { sleep, unlessAborted, waitAtMost } from '../plumbing/async/abort.ts';

@@ -1,4 +1,4 @@
-/** The keys of the state bucket. See "State" in docs/internals/connectors.md. */
+/** The keys of the state bucket. See "State" in docs/internals/decisions.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket, Database } from '../contract/database.ts';
 import type { AbortOption } from '../contract/types/options.ts';

@@ -165,7 +165,7 @@ describe('docs/reference', () => {
   test('lists every log event', () => {
     const events = findLogEvents();
     expect(events).toEqual(expect.arrayContaining(['connected', 'divergence', 'remote-close']));
-    expect(findMissing('logs', events)).toEqual([]);
+    expect(findMissing('status', events)).toEqual([]);
   });
 
   test('lists every field of status and getPeers, and every counter', () => {

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { COMMANDS } from '../../cli/command-registry.ts';
 import { parseSteps } from '../tools/doc-steps.ts';
 import { type MarkdownPage, parseCodeBlocks, readPage, readPages } from '../tools/markdown.ts';
 
@@ -31,9 +32,10 @@ test('each guide with commands names its shell, once', () => {
   expect(silent.map(({ path }) => path)).toEqual([]);
 });
 
-test('the help uses single quotes, which cmd.exe does not know, only around JSON', () => {
-  const examples = readPage('docs/reference/cli.md').text.match(/^ {2}rumeur .*/gm);
-  expect(examples?.filter((example) => / '[^{]/.test(example))).toEqual([]);
+test('the help uses single quotes, which cmd.exe does not know, only around JSON', async () => {
+  const modules = await Promise.all(Object.values(COMMANDS).map(({ load }) => load()));
+  const examples = modules.flatMap(({ command }) => command.usage.examples);
+  expect(examples.filter((example) => / '[^{]/.test(example))).toEqual([]);
 });
 
 test.each(['```text\nOK\n4.2\n```', 'This prints `OK` and `4.2`. Then run `stop`.'])(

@@ -1,68 +1,17 @@
 /* Renders the generated sections of docs/reference as Markdown. */
-import { stripVTControlCharacters } from 'node:util';
-import { COMMIT_FLAGS, CONSISTENCY } from '../../cli/command.ts';
-import { type CommandName, COMMANDS, listCommands } from '../../cli/command-registry.ts';
 import { getExitCode } from '../../cli/exit-codes.ts';
-import { buildHelp, GLOBAL_OPTIONS, listOptions, loadTexts } from '../../cli/command-parser-and-help.ts';
-import { PROGRAM_NAME } from '../../cli/program-name.ts';
 import type { Resource } from '../../src/contract/operation.ts';
 import { ERROR_CODES } from '../../src/model/base/errors.ts';
 import { CAPACITIES } from '../../src/model/base/table-definitions.ts';
 import { COUNTERS, GAUGES } from '../../src/reporting/snapshot/metric-definitions.ts';
-import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.ts';
 import { OPERATIONS } from '../../src/services/dispatcher.ts';
+import { COMMAND_SECTIONS } from './commands-reference.ts';
 import { buildJsonSchema, type Field } from './config-fields.ts';
 import { LIBRARY_SECTIONS } from './library-reference.ts';
-import { code, escapeProse, fence, table, toSentence } from './markdown-builders.ts';
+import { code, escapeProse, table, toSentence } from './markdown-builders.ts';
 import { type MarkdownPage, readPages, parseTableRows } from './markdown.ts';
+import { OPERATION_SECTIONS } from './operations-reference.ts';
 import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.ts';
-
-async function readHelp(name?: CommandName): Promise<string> {
-  // Commander wraps help text to the terminal width. Hide the terminal so that the page is the same
-  // everywhere.
-  const { isTTY } = process.stdout;
-  process.stdout.isTTY = false;
-  try {
-    return stripVTControlCharacters(await buildHelp(name)).replaceAll(PROGRAM_NAME, 'rumeur');
-  } finally {
-    process.stdout.isTTY = isTTY;
-  }
-}
-
-/** Matches the help of an option, including its wrapped lines. */
-const matchOption = (flags: string): RegExp => new RegExp(`^ {2}${flags} .*\\n(?: {3}.*\\n)*`, 'm');
-
-const COMMON_OPTIONS: typeof GLOBAL_OPTIONS = [...GLOBAL_OPTIONS, ...COMMIT_FLAGS, CONSISTENCY];
-
-async function renderCommonOptions(): Promise<string> {
-  const { describeOption } = await loadTexts();
-  return table(
-    ['Option', 'Description'],
-    COMMON_OPTIONS.map(([flags, text]) => [code(flags), escapeProse(describeOption(flags, text))]),
-  );
-}
-
-/** Every command with `--url` has these options too, and the page says so once. */
-const IMPLIED_BY_URL = ['--token-file', '--fingerprint', '--ca-file', '--timeout'].map(code);
-
-/** Renders the help of a command, which only names the common options that it accepts. */
-async function renderCommand(name: CommandName): Promise<string> {
-  let help = (await readHelp(name)).replace(matchOption('-h, --help'), '');
-  const { command } = await COMMANDS[name].load();
-  const common = listOptions(name, command.usage).filter((option) => COMMON_OPTIONS.includes(option));
-  for (const [flags] of common) help = help.replace(matchOption(flags), '');
-  const parts = [`### ${name}`, fence('text', help.replace('Options:\n\n', ''))];
-  const names = common.map(([flags]) => code(flags.replace(/ .*/, '')));
-  const shown = names.filter((option) => !IMPLIED_BY_URL.includes(option));
-  if (shown.length > 0) parts.push(`[Common options](#common-options): ${shown.join(', ')}`);
-  return parts.join('\n\n');
-}
-
-async function renderCommands(): Promise<string> {
-  const parts = [fence('text', await readHelp())];
-  for (const [name] of listCommands()) parts.push(await renderCommand(name));
-  return parts.join('\n\n');
-}
 
 function describeType({ enum: values, anyOf, type = '', minimum, maximum }: Field): string {
   if (values) return values.map((value) => code(JSON.stringify(value))).join(', ');
@@ -101,52 +50,6 @@ function renderConfig(): string {
     table(head, simple),
     ...sections.flatMap(({ name, rows }) => [`### ${name}`, table(head, rows)]),
   ].join('\n\n');
-}
-
-const entries = buildEntries('http://localhost:3001', String);
-
-/**
- * Renders one section per operation. `renderParameters` describes the parameters in a separate, shared table.
- */
-function renderCalls(transport: CallForm['name']): string {
-  const parts: string[] = [];
-  for (const entry of entries) {
-    const forms = entry.forms.filter((form) => form.name === transport);
-    for (const form of forms) parts.push(...renderCall(entry, form));
-  }
-  return parts.join('\n\n');
-}
-
-type CallEntry = (typeof entries)[number];
-
-const listParameters = ({ details }: CallEntry, transport: CallForm['name']): CallEntry['details'] =>
-  details.filter((detail) => detail.transport === undefined || detail.transport === transport);
-
-function renderCall(entry: CallEntry, { name: transport, form, response, example }: CallForm): string[] {
-  const summary = escapeProse(toSentence(entry.summary));
-  const facts = [`- Returns: ${code(response)}`];
-  if (transport !== 'HTTP') {
-    facts.unshift(`- Signature: ${code(form)}`);
-    return [`### ${entry.name}`, summary, fence('js', example), facts.join('\n')];
-  }
-  const names = listParameters(entry, transport).map(({ name }) => code(name));
-  if (names.length > 0) facts.unshift(`- [Parameters](#parameters): ${names.join(', ')}`);
-  return [`### ${code(form)}`, summary, fence('sh', example), facts.join('\n')];
-}
-
-function renderParameters(): string {
-  const rows = entries
-    .flatMap(({ details }) => details)
-    .map(({ name, text, transport }) => {
-      const note = transport === 'HTTP' ? ' (HTTP only)' : '';
-      return [code(name) + note, escapeProse(text)];
-    });
-  const rowsByText = new Map(rows.map((row) => [row.join(), row]));
-  const unique = [...rowsByText.values()];
-  return table(
-    ['Name', 'Description'],
-    unique.sort(([a = ''], [b = '']) => a.localeCompare(b, 'en')),
-  );
 }
 
 /**
@@ -260,13 +163,12 @@ type Renderer = (page: MarkdownPage) => string | Promise<string>;
 /** The renderers, keyed by page and then by the name in the marker `<!-- generated: name -->`. */
 export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>>>> = {
   index: { contents: renderContents },
-  'reference/cli': { options: renderCommonOptions, commands: renderCommands },
+  'reference/cli': COMMAND_SECTIONS,
   'reference/config': { fields: renderConfig },
   'reference/library': LIBRARY_SECTIONS,
-  'reference/http': { routes: () => renderCalls('HTTP'), parameters: renderParameters },
-  'reference/events': { events: () => renderCalls('event') },
+  'reference/http': OPERATION_SECTIONS,
   'reference/errors': { codes: renderErrors },
   'reference/limits': { capacities: renderCapacities },
-  'reference/metrics': { gauges: renderGauges, counters: renderCounters },
+  'reference/status': { gauges: renderGauges, counters: renderCounters },
   'reference/permissions': { operations: renderPermissions },
 };

@@ -1,7 +1,7 @@
 /*
  * The container of a backup: a preamble, then compressed blocks. Each block ends with a SHA-256 digest that
  * also covers the previous digest, so a reader detects a changed, missing or reordered block before it
- * decompresses the block. docs/internals/backup-format.md specifies the layout.
+ * decompresses the block. docs/internals/storage.md specifies the layout.
  */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** Remembers which cluster a client belongs to. See "Cluster identity" in docs/internals/sessions.md. */
+/** Remembers which cluster a client belongs to. See "Cluster identity" in docs/internals/replication.md. */
 import type { ClusterIdentity } from '../../contract/types/peer-report.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 

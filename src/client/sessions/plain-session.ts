@@ -3,7 +3,7 @@
  *
  * The peer remembers what each connection has seen, and reports every change in a reply. The client collects
  * these changes. Before it uses another connection, it sends the rows that the call needs and that this
- * connection lacks. See docs/internals/sessions.md.
+ * connection lacks. See docs/internals/replication.md.
  *
  * `attach` each connection once it is open, and send its calls through `call`.
  */

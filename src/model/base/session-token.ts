@@ -1,6 +1,6 @@
 /**
  * Session tokens. A token names the recent writes that a session has made or read, as intervals of sequence
- * numbers for each stored bucket and writer id. See docs/internals/sessions.md. Peers and clients share this
+ * numbers for each stored bucket and writer id. See docs/internals/replication.md. Peers and clients share this
  * module, so it must not import engine code.
  *
  * The text is `3` (the format) and the cluster. Rows of the form `!bucket.writer.lo.hi-seconds` follow, with

@@ -1,4 +1,4 @@
-/* The coordinator of two-phase commit. The rules in comments are those of docs/internals/transactions.md. */
+/* The coordinator of two-phase commit. The rules in comments are those of docs/internals/consensus.md. */
 import { RumeurError } from '../base/errors.ts';
 import type { BucketName } from '../base/ids.ts';
 import { NO_TTL } from '../base/time-units.ts';

@@ -1,6 +1,6 @@
 /*
  * The partners of a leader bucket are the other buckets of the transactions that it has prepared. A backup
- * must take a bucket and its partners at one consistent cut. See "Backups" in docs/internals/transactions.md.
+ * must take a bucket and its partners at one consistent cut. See "Backups" in docs/internals/consensus.md.
  */
 import type { BucketName } from '../base/ids.ts';
 import type { Cell } from '../cell.ts';

@@ -3,7 +3,7 @@ import type { BucketName } from '../base/ids.ts';
 import { type PendingTransaction, type StepMachine, type StepReply, toSteps } from './transaction-types.ts';
 
 /**
- * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/transactions.md).
+ * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/consensus.md).
  * It is safe at any time, even while the coordinator is running. It sends `finish` only to its own bucket,
  * because each participant recovers its own record.
  */

@@ -1,4 +1,4 @@
-/* The requests and commands of transactions. docs/internals/transactions.md explains the protocol. */
+/* The requests and commands of transactions. docs/internals/consensus.md explains the protocol. */
 import type { ErrorBody, RumeurError } from '../base/errors.ts';
 import type { BucketName } from '../base/ids.ts';
 import type { OpResultRow } from '../consensus/op-result-row.ts';

@@ -3,7 +3,7 @@ import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.ts'
 
 /**
  * The Raft state of a leader bucket that must survive a crash. It is stored as JSON, so the field names
- * are part of the log format (docs/internals/log-format.md).
+ * are part of the log format (docs/internals/storage.md).
  */
 export interface HardState {
   /**

@@ -5,7 +5,7 @@ import type { Replica } from '../../replica/replica.ts';
 /** The limit on the ids of members, and on those of other peers. */
 const MAX_IDS = 32;
 
-/** Derives the identity of this peer's cluster. See "Cluster identity" in docs/internals/sessions.md. */
+/** Derives the identity of this peer's cluster. See "Cluster identity" in docs/internals/replication.md. */
 export function describeCluster({ core, members }: Replica, links: readonly Link[]): ClusterIdentity {
   const addresses = [...core.addresses.active()].map(({ record }) => record);
   const memberIds = [...members.all()].map(({ peer }) => peer);

@@ -1,6 +1,6 @@
 /*
  * Ensures that a backup holds each transaction in all of its buckets or in none. "Backups" in
- * docs/internals/transactions.md explains why this is safe.
+ * docs/internals/consensus.md explains why this is safe.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';

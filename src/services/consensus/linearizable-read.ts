@@ -28,7 +28,7 @@ export function readWithConsistency<T>(
 
 /**
  * Like `readWithConsistency`, for a read of several keys. A linearizable one sees them at one point in the
- * serial order of transactions. See "Reads" in docs/internals/transactions.md.
+ * serial order of transactions. See "Reads" in docs/internals/consensus.md.
  * @param read may run several times
  */
 export function readManyWithConsistency<T extends object>(

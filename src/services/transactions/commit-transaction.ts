@@ -1,4 +1,4 @@
-/** Drives the coordinator of a transaction. See docs/internals/transactions.md. */
+/** Drives the coordinator of a transaction. See docs/internals/consensus.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpResultRow } from '../../model/consensus/op-result-row.ts';
 import { nanoid } from 'nanoid';

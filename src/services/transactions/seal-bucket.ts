@@ -1,5 +1,5 @@
 /**
- * Prepares a leader bucket for its deletion (rule "seal before delete" in docs/internals/transactions.md).
+ * Prepares a leader bucket for its deletion (rule "seal before delete" in docs/internals/consensus.md).
  * The steps go to the bucket's leader, so the result is the same at every peer.
  */
 import { RumeurError } from '../../model/base/errors.ts';

@@ -1,4 +1,4 @@
-/** Drives the recovery of overdue transactions. See docs/internals/transactions.md. */
+/** Drives the recovery of overdue transactions. See docs/internals/consensus.md. */
 import { LogThrottle } from '../../model/base/log-throttle.ts';
 import { RumeurError } from '../../model/base/errors.ts';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.ts';

@@ -20,7 +20,7 @@ const COMPACTION_RATIO = 4;
  * Based on Rosenblum and Ousterhout, "The Design and Implementation of a Log-Structured File System", 1992.
  * Unlike the segment cleaner in that paper, this compactor always picks the oldest segment. The removal
  * records in that segment can be discarded safely, because they refer to earlier writes and no older segment
- * remains. See docs/internals/log-format.md.
+ * remains. See docs/internals/storage.md.
  */
 export class Compactor {
   readonly #index: LogIndex;

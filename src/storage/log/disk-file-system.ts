@@ -24,7 +24,7 @@ import { FlushTimes, startDiskTimer } from '../flush-times.ts';
 import { PRIVATE_FILE_MODE } from '../../model/base/file-modes.ts';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
-/** On macOS and Windows, `O_DSYNC` promises less than `fdatasync`. See docs/internals/log-format.md. */
+/** On macOS and Windows, `O_DSYNC` promises less than `fdatasync`. See docs/internals/storage.md. */
 const USES_DSYNC = process.platform === 'linux';
 /** `IOV_MAX`. libuv splits a longer list into several system calls, and `O_DSYNC` flushes after each. */
 const MAX_WRITE_PARTS = 1024;
@@ -38,7 +38,7 @@ const BLOCK_BYTES = 4096;
 /** If a read requests more than this many bytes, its length is first capped at the size of the file. */
 const LARGE_READ_BYTES = 2 ** 20;
 
-/** The most zeros that one write puts after its data. See "Preallocation" in docs/internals/log-format.md. */
+/** The most zeros that one write puts after its data. See "Preallocation" in docs/internals/storage.md. */
 const MAX_PREALLOCATED_BYTES = 2 ** 18;
 /** The zeros pay off only if they have room for at least this many writes of the current size. */
 const MIN_PREALLOCATED_WRITES = 8;

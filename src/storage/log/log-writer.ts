@@ -53,7 +53,7 @@ export type OnWriteFailed = (error: unknown, isUnreliable: boolean) => void;
 /**
  * Performs all writes to the log. Queued records are written in order, several at a time. Nothing is written
  * during a flush, so the flushed length of the file is always known exactly when a record is written. Each
- * record stores that length. See docs/internals/log-format.md.
+ * record stores that length. See docs/internals/storage.md.
  */
 export class LogWriter {
   readonly #fs: FileSystem;

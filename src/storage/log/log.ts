@@ -47,7 +47,7 @@ export interface LogCallbacks {
 
 /**
  * An append-only log of frames, with an in-memory index by key. All nondeterminism is confined to its
- * `FileSystem`. docs/internals/log-format.md lists the crash-safety rules.
+ * `FileSystem`. docs/internals/storage.md lists the crash-safety rules.
  */
 export class Log {
   readonly index: LogIndex;

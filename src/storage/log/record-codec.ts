@@ -9,7 +9,7 @@ import type { FileSystem } from './file-system.ts';
 const MAGIC = Buffer.from('RLOG');
 const HEADER_BYTES = 32;
 
-// The offsets of the fields in a record's header. See docs/internals/log-format.md.
+// The offsets of the fields in a record's header. See docs/internals/storage.md.
 const CHECKSUM_AT = 4;
 const LENGTH_AT = 8;
 const METADATA_LENGTH_AT = 12;

@@ -17,7 +17,7 @@ import type {
 } from '../../replica/state/store-interface.ts';
 
 /*
- * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md
+ * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/storage.md
  * specifies the records.
  */
 

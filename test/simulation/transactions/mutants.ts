@@ -1,7 +1,7 @@
 import type { SourcePatch } from '../source-patches.ts';
 
 /**
- * A source patch that breaks one rule of docs/internals/transactions.md. Some seed must then fail with a
+ * A source patch that breaks one rule of docs/internals/consensus.md. Some seed must then fail with a
  * violation that matches `expected`.
  */
 export interface TransactionMutant {

@@ -1,4 +1,4 @@
-/** Checks every cell of the table in docs/reference/runtimes.md, with the installed package. */
+/** Checks every cell of the table in docs/reference/library.md, with the installed package. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
 import { CertificateAuthority } from '../../tools/certificate-authority.ts';
@@ -26,7 +26,7 @@ const FEATURES = {
   'Secure peer that trusts a CA': 'authority',
   Console: 'console',
 };
-const TABLE = parseTableRows(readPage('docs/reference/runtimes.md'), 1 + RUNTIMES.length);
+const TABLE = parseTableRows(readPage('docs/reference/library.md'), 1 + RUNTIMES.length);
 
 let project: UserProject;
 let peer: InstalledPeer;

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The cluster test forges no message, so a malformed one is a bug. See docs/reference/logs.md. */
+/** The cluster test forges no message, so a malformed one is a bug. See docs/reference/status.md. */
 const BUG_MARKERS = ['malformed message', '"event":"replica-crashed"'];
 
 /** Returns one violation for each line that reports a bug, in the logs of all peers. */

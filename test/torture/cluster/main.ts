@@ -1,4 +1,4 @@
-/** The cluster test. docs/internals/robustness.md explains it. */
+/** The cluster test. docs/internals/simulator.md explains it. */
 import { rmSync } from 'node:fs';
 import { Command, Option } from 'commander';
 import { parsePositive } from '../../tools/parse-positive.ts';

@@ -1,4 +1,4 @@
-/** The deploy test. docs/internals/robustness.md explains it. */
+/** The deploy test. docs/internals/simulator.md explains it. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

@@ -18,7 +18,7 @@ export class KeyLocks {
   /** The number of transactions that lock each key. */
   readonly #shared = new Map<string, number>();
 
-  /** Rule "exclusive locks" in docs/internals/transactions.md. @throws RumeurError `KEY_LOCKED` */
+  /** Rule "exclusive locks" in docs/internals/consensus.md. @throws RumeurError `KEY_LOCKED` */
   checkReadable(key: string): void {
     if (this.#exclusive.size > 0 && this.#exclusive.has(key)) throw createLockedError(key);
   }

@@ -38,7 +38,7 @@ type DecidedAttempt = Omit<CommandOf<'decide'>, 'do'>;
 /**
  * Executes the commands of transactions at a leader. Like every command, each one is evaluated against the
  * pending state, and the caller responds once a majority has confirmed that state. The rules in comments are
- * those of docs/internals/transactions.md.
+ * those of docs/internals/consensus.md.
  */
 export class Participant {
   readonly records: RecordTable;

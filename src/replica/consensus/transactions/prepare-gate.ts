@@ -10,7 +10,7 @@ import type { PendingState } from '../proposals/pending-state.ts';
 const MAX_PAUSES = 64;
 
 /**
- * The leader's part in a consistent backup. See "Backups" in docs/internals/transactions.md. Reads of
+ * The leader's part in a consistent backup. See "Backups" in docs/internals/consensus.md. Reads of
  * several keys and deletions use pauses too, so that transactions cannot starve them.
  *
  * Pauses are kept only in memory. It is safe to lose one at any time, because the backup compares

@@ -49,7 +49,7 @@ export class RecordTable {
   readonly #resumed: PendingProposal[] = [];
   #lastResumed: PendingProposal | undefined;
 
-  /** Loads the records from the store (rule "durable locks" in docs/internals/transactions.md). */
+  /** Loads the records from the store (rule "durable locks" in docs/internals/consensus.md). */
   constructor(context: GroupContext, pending: PendingState, turn: Turn) {
     this.#context = context;
     this.#pending = pending;

@@ -1,4 +1,4 @@
-/* The records that transactions keep in a leader bucket. See docs/internals/transactions.md. */
+/* The records that transactions keep in a leader bucket. See docs/internals/consensus.md. */
 import * as z from 'zod';
 import { isInternalRecordKey } from '../../../model/idempotency-record-keys.ts';
 import { RESERVED_PREFIX } from '../../../model/policies/leader.ts';

@@ -4,7 +4,7 @@ import { LogSimulation, type LogBug } from '../simulation.ts';
 import * as patches from './patches.ts';
 import * as fileSystems from './file-systems.ts';
 
-/** A bug that breaks one rule of docs/internals/log-format.md. */
+/** A bug that breaks one rule of docs/internals/storage.md. */
 export interface LogMutant extends LogBug {
   readonly name: string;
   readonly patch?: patches.Patch;
