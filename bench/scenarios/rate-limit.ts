@@ -25,7 +25,7 @@ const ROUTES = LIMITS.flatMap((limit): LimitedRoute[] => [
 const { rounds, report, json } = new Command('npm run bench -- rate-limit')
   .description('Counts the requests that pass a rate limit, with reserved counts off and on.')
   .option('--rounds <n>', 'rounds of each attack; the table shows the highest count', parsePositive, 3)
-  .option('--report', 'write the table of docs/reference/adapters.md')
+  .option('--report', 'write the table of docs/internals/benchmarks.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
   .opts<{ rounds: number; report?: true; json?: true }>();
@@ -119,4 +119,4 @@ const cells = results.map(({ limit, reserves, admitted }) => [
 const table = formatAlignedTable(['limit', 'reserved counts', ...Object.keys(ATTACKS)], cells);
 const figures = `Requests admitted by ${PROCESSES} processes, the highest of ${rounds} rounds:\n\n${table}`;
 console.log(json ? JSON.stringify({ machine, results }, null, 2) : `${figures}\n${formatOrigin(machine)}`);
-if (report) writeSection('docs/reference/adapters.md', 'rate-limit', figures, machine);
+if (report) writeSection('docs/internals/benchmarks.md', 'rate-limit', figures, machine);

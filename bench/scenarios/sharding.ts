@@ -33,7 +33,7 @@ const { writes, shards, concurrency, report, json } = new Command('npm run bench
   )
   .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
   .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
-  .option('--report', 'write the ratios of the CPU time into docs/guides/placement.md')
+  .option('--report', 'write the ratios of the CPU time into docs/internals/benchmarks.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
   .opts<Record<'writes' | 'shards' | 'concurrency', number> & { report?: true; json?: true }>();
@@ -249,5 +249,5 @@ if (report) {
   const single = (sharded.cpuMicrosPerWrite / full.cpuMicrosPerWrite).toFixed(2);
   const batched = (sharded.cpuMicrosPerBatchedWrite / full.cpuMicrosPerBatchedWrite).toFixed(2);
   const text = `Compared with full replication on ${PEERS} peers, single writes took ${single} times the CPU time, and batches of ${BATCH_SIZE} took ${batched} times.`;
-  writeSection('docs/guides/placement.md', 'sharding', text, machine);
+  writeSection('docs/internals/benchmarks.md', 'sharding', text, machine);
 }

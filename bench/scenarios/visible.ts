@@ -37,7 +37,7 @@ const { rounds, maxPeers, report, json } = new Command('npm run bench -- visible
   .description('Compares default writes with those that have acks: 1, in clusters of several sizes.')
   .option('--rounds <n>', 'rounds for each size; the table shows the median', parsePositive, 3)
   .option('--max-peers <n>', 'leave out the larger clusters', parsePositive, Infinity)
-  .option('--report', 'write the table of docs/guides/without-redis.md')
+  .option('--report', 'write the table of docs/internals/benchmarks.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
   .opts<{ rounds: number; maxPeers: number; report?: true; json?: true }>();
@@ -108,4 +108,4 @@ const table = formatAlignedTable(
 console.log(
   json ? JSON.stringify({ machine, columns: COLUMNS, rows }, null, 2) : `${table}\n${formatOrigin(machine)}`,
 );
-if (report) writeSection('docs/guides/without-redis.md', 'visible', table, machine);
+if (report) writeSection('docs/internals/benchmarks.md', 'visible', table, machine);

@@ -4,7 +4,7 @@
  * An idempotency record stores the outcome of a write that has an idempotency key. The record is an extra
  * entry in the same bucket, committed together with the write. It replicates like any other entry, but user
  * writes cannot overwrite it. Its key starts with a reserved prefix that sorts after all user keys. See
- * docs/guides/idempotency.md.
+ * "Idempotency records" in docs/internals/replication.md.
  */
 import { digest128, utf8 } from './base/bytes.ts';
 import { compareUtf8 } from './base/compare-utf8.ts';

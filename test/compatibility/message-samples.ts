@@ -1,13 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { toHex } from '../../src/model/base/bytes.ts';
 import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.ts';
 import type { BucketName, PeerId } from '../../src/model/base/ids.ts';
 import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.ts';
-import { REPOSITORY } from './golden-files.ts';
 
 export interface MessageSample {
-  /** In the JSON notation of docs/internals/protocol.md. */
+  /** In the JSON notation of test/unit/protocol/wire-json.ts. */
   readonly message: { readonly type: string };
   readonly hex: string;
 }
@@ -137,13 +135,11 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   ],
 };
 
-/** Encodes the example of each message in docs/internals/protocol.md, and its variants. */
+/** Encodes the example of each message, and its variants. */
 export function buildMessageSamples(): MessageSample[] {
-  const page = readFileSync(join(REPOSITORY, 'docs/internals/protocol.md'), 'utf8');
-  // Captures the first JSON block under each heading of the form "### `hello` (1)".
-  const examples = [...page.matchAll(/^### `\w+`(?: \(\d+\))?$.*?^```json\n(.*?)^```$/gms)];
-  return examples.flatMap(([, json = '']) => {
-    const example = JSON.parse(json) as { type: string };
+  const text = readFileSync(new URL('message-examples.json', import.meta.url), 'utf8');
+  const examples = JSON.parse(text) as { type: string }[];
+  return examples.flatMap((example) => {
     const variants = VARIANTS[example.type] ?? [];
     return [{}, ...variants].map((variant) => {
       const bytes = encodeDescribed({ ...example, ...variant });

@@ -1,8 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import * as limits from '../../src/protocol/limits.ts';
 import { MAX_KEY_BYTES } from '../../src/model/base/ids.ts';
@@ -12,11 +10,11 @@ import { readHash128, SetHash } from '../../src/model/state-hash.ts';
 import { hashEntry as termOfEntry } from '../tools/hash-entry.ts';
 import { POLICIES } from '../../src/model/policies/policy.ts';
 import { decodeMessage } from '../../src/protocol/codec.ts';
-import { FRAME_KIND } from '../../src/protocol/frame/layout.ts';
 import { hashMemberVersion } from '../../src/protocol/member-records.ts';
-import type { PeerMessage } from '../../src/protocol/messages.ts';
+import { MESSAGE_TABLE } from '../../src/protocol/messages.ts';
 import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/hash-tree-blocks.ts';
-import { parseCodeBlocks, extractProse, readPage, parseTableRows, ROOT } from '../tools/markdown.ts';
+import { buildMessageSamples } from '../compatibility/message-samples.ts';
+import { parseCodeBlocks, readPage, parseTableRows } from '../tools/markdown.ts';
 import {
   describeMessage,
   encodeDescribed,
@@ -25,87 +23,28 @@ import {
   reviveVector,
 } from '../unit/protocol/wire-json.ts';
 
-/**
- * Maps every message type to its number on the wire. The compiler requires an entry for each type, and the
- * tests require a section in the protocol documentation for each entry. `push` has no number, because it is
- * sent as a raw frame.
- */
-const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
-  hello: 1,
-  goodbye: 2,
-  push: undefined,
-  digest: 4,
-  same: 5,
-  vectors: 6,
-  deltaRequest: 7,
-  chunk: 8,
-  credit: 9,
-  cancel: 10,
-  repairRequired: 11,
-  ping: 12,
-  pong: 13,
-  peers: 14,
-  ack: 15,
-  compare: 16,
-  differ: 17,
-  listing: 18,
-  answer: 19,
-  roster: 20,
-  members: 21,
-  have: 22,
-  graft: 23,
-  prune: 24,
-  probe: 25,
-  probed: 26,
-  shuffle: 27,
-  shuffled: 28,
-  topic: 29,
-  ackRequest: 30,
-  ackResponse: 31,
-  seenSeqs: 32,
-  subscribeSender: 33,
-  voterHello: 34,
-  requestVote: 35,
-  vote: 36,
-  append: 37,
-  appendAck: 38,
-  heartbeats: 56,
-  heartbeatAcks: 57,
-  forward: 39,
-  forwardResult: 40,
-  statusRequest: 41,
-  statusResponse: 42,
-  pastWriters: 43,
-  hostAlive: 44,
-  bucketHeld: 45,
-  bucketClosed: 46,
-  copyQuery: 47,
-  copyReport: 48,
-  relay: 49,
-  trust: 50,
-  bootstrapQuery: 51,
-  bootstrapReply: 52,
-  writerOffer: 53,
-  writerRequest: 54,
-  writerTransfer: 55,
-  vectorPart: 63,
-  topicSeqs: 64,
-  joinView: 65,
-  vectorQuery: 66,
-  vectorReport: 67,
-  routes: 68,
-};
-
 const page = readPage('docs/internals/protocol.md');
 const blocks = parseCodeBlocks(page);
 const findBlocks = (heading: string, language: string): string[] =>
   blocks.filter((block) => block.heading === heading && block.language === language).map(({ text }) => text);
 
-/** For the bytes of the other messages, the page refers to the golden samples. */
-const SHOWN_AS_BYTES = ['hello', 'goodbye', 'push'];
-const goldenFile = join(ROOT, `test/compatibility/golden/protocol-${limits.PROTOCOL_MAX}/messages.json`);
-const goldenSamples = JSON.parse(readFileSync(goldenFile, 'utf8')) as { hex: string }[];
-const goldenHexes = goldenSamples.map(({ hex }) => hex);
+const samples = buildMessageSamples();
+
+/** Returns the name of each field that the encoder reads, in wire order, with `?` if the field is optional. */
+function listFields(type: keyof typeof MESSAGE_TABLE): string[] {
+  const { hex = '' } = samples.find(({ message }) => message.type === type) ?? {};
+  const message = decodeMessage(Buffer.from(hex, 'hex'));
+  const names = new Set<string>();
+  const spy = new Proxy(message, {
+    get(target, name: string) {
+      names.add(name);
+      return Reflect.get(target, name) as unknown;
+    },
+  });
+  const [, fields] = MESSAGE_TABLE[type];
+  fields.write(spy as never, []);
+  return [...names].map((name) => (name in message ? name : `${name}?`));
+}
 
 /** Formats bytes as hex with 32 bytes per line, as the protocol documentation does. */
 function formatHex(bytes: Uint8Array): string {
@@ -115,28 +54,23 @@ function formatHex(bytes: Uint8Array): string {
 }
 
 describe('docs/internals/protocol.md', () => {
-  for (const [type, number] of Object.entries(TYPES)) {
-    const heading = number === undefined ? `\`${type}\`` : `\`${type}\` (${number})`;
+  test('lists every message with its number and its fields, in wire order', () => {
+    const lines = page.text.replaceAll('(…', '(peer, sender, n, hops').match(/^- \d+ `.*?`/gm) ?? [];
+    const types = Object.keys(MESSAGE_TABLE) as (keyof typeof MESSAGE_TABLE)[];
+    const expected = types.map(
+      (type) => `- ${MESSAGE_TABLE[type][0]} \`${type}(${listFields(type).join(', ')})\``,
+    );
+    expect(lines.toSorted()).toEqual(expected.toSorted());
+  });
 
-    test(`${heading}: the hex and JSON examples encode and decode to each other`, () => {
-      const examples = findBlocks(heading, 'json');
-      expect(examples.length).toBe(1);
-      const described = JSON.parse(examples[0] ?? '') as Record<string, unknown>;
-      expect(described['type']).toBe(type);
-      const bytes = Buffer.from(encodeDescribed(described));
-      expect(goldenHexes).toContain(toHex(bytes));
-      expect(findBlocks(heading, 'hex')).toEqual(SHOWN_AS_BYTES.includes(type) ? [formatHex(bytes)] : []);
-      expect(describeMessage(bytes)).toEqual(described);
-      const [first, second] = bytes;
-      // A frame starts with its kind. In other messages, the number follows the header of the list.
-      if (number === undefined) expect(first).toBe(FRAME_KIND);
-      else expect(second).toBe(number);
-    });
-  }
-
-  test('documents no unknown message', () => {
-    const headings = [...extractProse(page).matchAll(/^### `(\w+)`(?: \(\d+\))?$/gm)].map(([, type]) => type);
-    expect(headings).toEqual(Object.keys(TYPES));
+  test('has examples of messages whose hex and JSON encode and decode to each other', () => {
+    const examples = findBlocks('Messages', 'json').map(
+      (json) => JSON.parse(json) as Record<string, unknown>,
+    );
+    expect(examples.map(({ type }) => type)).toEqual(['goodbye', 'push']);
+    const encoded = examples.map(encodeDescribed);
+    expect(findBlocks('Messages', 'hex')).toEqual(encoded.map(formatHex));
+    expect(encoded.map(describeMessage)).toEqual(examples);
   });
 
   test('has a correct example of a vector hash', () => {
@@ -162,9 +96,9 @@ describe('docs/internals/protocol.md', () => {
     expect(state).toBe(formatHex(sum(live)));
   });
 
-  test('has sums in the `compare` example that match the example of state hashes', () => {
-    const [json = ''] = findBlocks('`compare` (16)', 'json');
-    const { blocks } = JSON.parse(json) as { blocks: (RangeBlock & { sum: string })[] };
+  test('has an example of state hashes that matches the sums in the sample of `compare`', () => {
+    const compare: unknown = samples.find(({ message }) => message.type === 'compare')?.message;
+    const { blocks } = compare as { blocks: (RangeBlock & { sum: string })[] };
     const entries = workedExample();
     const computeBlockSum = ({ writerId, level, index }: RangeBlock): string => {
       const size = 2 ** (RANGE_SHIFTS[level] ?? NaN);
@@ -207,15 +141,15 @@ describe('docs/internals/protocol.md', () => {
     expect(rows.filter((name) => policies.includes(name))).toEqual(policies);
   });
 
-  test('has a correct table of limits', () => {
-    const rows = parseTableRows(page, 3).filter(([, value]) => /^\d+$/.test(value ?? ''));
-    const written = rows.map(([name = '', value]) => [name.slice(1, -1), Number(value)] as const);
+  test('has a correct list of limits', () => {
+    const lines = page.text.matchAll(/^- `([A-Z_]+)` (\d+):/gm);
+    const written = lines.map(([, name = '', value]) => [name, Number(value)] as const);
     expect(Object.fromEntries(written)).toEqual({ ...limits, MAX_KEY_BYTES });
   });
 
   test('has a correct example of an error', () => {
     expect(() => decodeMessage(Buffer.from('9163', 'hex'))).toThrow('unknown message type 99');
-    expect(page.text).toContain('`malformed message: unknown message\ntype 99`');
+    expect(page.text).toContain('`malformed message: unknown message type 99`');
   });
 });
 

@@ -11,7 +11,7 @@ const TREES: BroadcastMode = { kind: 'tree' };
  */
 const NO_ROUND_MS = 60_000;
 
-/** Checks the goals of docs/internals/gossip.md in small clusters. */
+/** Checks the gossip goals of docs/internals/benchmarks.md in small clusters. */
 describe('broadcast trees', () => {
   test('deliver each write about once per peer in a full mesh of 12, after one warm-up write', () => {
     const mesh = {

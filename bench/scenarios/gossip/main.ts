@@ -35,7 +35,7 @@ function runTable({ quick, seeds, only, json, report }: GossipBenchOptions): voi
     const text = formatMarkdownTable(table, outcomes);
     if (!json) process.stdout.write(`${text}\n`);
     if (report) {
-      writeSection('docs/internals/gossip.md', table.name, text, describeMachine());
+      writeSection('docs/internals/benchmarks.md', table.name, text, describeMachine());
     }
   }
   if (json) process.stdout.write(`${JSON.stringify(results)}\n`);

@@ -18,7 +18,7 @@ The same seeds give the same results on any machine.
   --quick         use smaller clusters, which is much faster
   --seeds <n>     run seeds 1 to n for each row (default 1)
   --only <names>  comma-separated tables: redundancy, background, loss
-  --report        write the tables of docs/internals/gossip.md
+  --report        write the tables of docs/internals/benchmarks.md
   --json          print the results of every run as JSON
 `;
 

@@ -1,4 +1,4 @@
-/** Reclaims the records of ended tokens. "Security records" in docs/internals/ageing.md explains the rules. */
+/** Reclaims the records of ended tokens. "Security records" in docs/internals/security.md explains the rules. */
 import { getOrCreate } from '../base/collections.ts';
 import type { RecordOf, SignedRecord } from './signed-record.ts';
 import { getTokenSerial, type TokenTable } from './token-table.ts';

@@ -1,4 +1,4 @@
-/** Reads and replaces the writer id of this peer. See "Writer ids" in docs/internals/replication.md. */
+/** Reads and replaces the writer id of this peer. See "Writer ids" in docs/internals/membership.md. */
 import type { BucketName, WriterId } from '../../model/base/ids.ts';
 import { highest, prefix } from '../../model/base/intervals.ts';
 import { parseStoredName } from '../../model/placement/stored-names.ts';

@@ -53,7 +53,7 @@ export interface ReplicaOptions {
    * docs/internals/replication.md).
    */
   readonly durable: boolean;
-  /** See "Temporary peers" in docs/internals/replication.md. A temporary peer is never `durable`. */
+  /** See "Temporary peers" in docs/internals/membership.md. A temporary peer is never `durable`. */
   readonly temporary?: boolean;
   /**
    * The membership records of a secure cluster. Code outside the replica may add records between calls to

@@ -24,7 +24,7 @@ const RENEWAL_PERIODS = 2;
 export const MAX_LASTING_BANS = 256;
 
 /**
- * Reclaims the records of evicted members. See "Departed peers" in docs/internals/ageing.md.
+ * Reclaims the records of evicted members. See "Departed peers" in docs/internals/membership.md.
  *
  * Whether a record has expired follows from its timestamps, so all peers delete it at about the same time
  * without a message. Deleting it is as safe as the eviction: a member that returns is behind the GC watermarks,

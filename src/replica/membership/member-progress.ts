@@ -23,7 +23,7 @@ interface DatedReport extends Pick<ProgressReport, 'number' | 'unannounced'> {
 
 /**
  * Tracks, for each other member, the time up to which this peer has all its writes. See "Complete up to" in
- * docs/internals/replication.md.
+ * docs/internals/membership.md.
  *
  * Each pong reports what its sender has written, and relays a few reports of other members. The time of a report
  * counts once the local vectors cover it. Times are measured back from the ping, so no other peer's clock matters.

@@ -5,7 +5,7 @@ import type { Turn } from '../core/turn.ts';
 import { createEmptyRecord, type MemberTable } from './member-table.ts';
 import type { MembershipSync } from './membership-sync.ts';
 
-/** Lets a peer end its own membership. See "Decommissioning" in docs/internals/replication.md. */
+/** Lets a peer end its own membership. See "Decommissioning" in docs/internals/membership.md. */
 export class Retirement {
   readonly #core: ReplicaCore;
   readonly #members: MemberTable;

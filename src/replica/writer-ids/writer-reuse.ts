@@ -17,7 +17,7 @@ const FULL_OFFER = 32;
 const BALANCING_GAP = 2;
 
 /**
- * Passes the writer ids of peers that have left to new peers. See "Writer ids" in docs/internals/ageing.md.
+ * Passes the writer ids of peers that have left to new peers. See "Reuse" in docs/internals/membership.md.
  *
  * Versions stay unique because an id is in at most one place: at its writer, in one pool, or in one message.
  * A peer gives an id up before it sends it, and never sends it again. Every failure therefore loses the id,

@@ -1,8 +1,8 @@
 /**
  * Asks all peers for their current state before a destructive command. The local member records may be
  * outdated, and say nothing about the voters of a bucket that this peer does not hold. A survey is a cluster
- * status query, so it also reaches peers without a link to this one. See "Safety checks" in
- * docs/internals/replication.md.
+ * status query, so it also reaches peers without a link to this one. See "Decommissioning" in
+ * docs/internals/membership.md.
  */
 import type { BucketName, PeerId } from '../../model/base/ids.ts';
 import type { Leadership } from '../../model/consensus/leadership.ts';

@@ -44,7 +44,7 @@ interface Attempt {
 }
 
 /**
- * Checks the rules of docs/guides/idempotency.md. A peer that has received an idempotent write must keep the
+ * Checks "Idempotency records" of docs/internals/replication.md. A peer with an idempotent write must keep the
  * write's record for ten minutes, and must answer a retry with the recorded outcome. The total size of the
  * records is limited. A peer may reject a write because of that limit only if the caller has used up its own
  * quota.

@@ -1,4 +1,4 @@
-/** One scenario for each rule of "Departed peers" in docs/internals/ageing.md. Each throws if its rule fails. */
+/** One scenario for each rule of "Departed peers" in docs/internals/membership.md. Each throws if its rule fails. */
 import assert from 'node:assert/strict';
 import { getMessageType } from '../../../simulator/sim-network.ts';
 import type { SimPeer } from '../../../simulator/sim-peer.ts';

@@ -104,7 +104,7 @@ const FLOOD = scriptPlan(
 
 const withRetries = { retries: 0.3 };
 
-/** Mutants of the rules in docs/guides/idempotency.md. */
+/** Mutants of the rules under "Idempotency records" in docs/internals/replication.md. */
 export const IDEMPOTENCY_MUTANTS: readonly Mutant[] = [
   {
     name: 'idempotency: a peer ignores the records of other peers',

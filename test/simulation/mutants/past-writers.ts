@@ -59,7 +59,7 @@ function assumeEqualTables(message: PeerMessage, from: SimPeer, to: SimPeer): Pe
 }
 
 /**
- * Mutants of the rules for retired writer ids and vector patches (docs/internals/replication.md, "Past
+ * Mutants of the rules for retired writer ids and vector patches (docs/internals/membership.md, "Past
  * writers").
  */
 export const RETIRED_MUTANTS: readonly Mutant[] = [

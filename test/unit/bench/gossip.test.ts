@@ -38,8 +38,8 @@ describe('the tables of `npm run bench -- gossip`', () => {
 
   // Computing all rows takes minutes, so this test checks only the first row. That is enough to notice when
   // the replica has changed but the page was not regenerated.
-  test('match the headers and the first row in docs/internals/gossip.md', () => {
-    const text = extractProse(readPage('docs/internals/gossip.md'));
+  test('match the headers and the first row in docs/internals/benchmarks.md', () => {
+    const text = extractProse(readPage('docs/internals/benchmarks.md'));
     for (const table of buildExperiments({ quick: false })) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     }

@@ -11,7 +11,7 @@ import type { PeerMessage } from '../../../src/protocol/messages.ts';
 import { STATUS_FIELDS } from '../../../src/protocol/member-records.ts';
 
 /*
- * Converts messages to and from the JSON notation of docs/internals/protocol.md. In that notation:
+ * Converts messages to and from the JSON notation of their samples. In that notation:
  * - Hashes are hex strings, and stamps are 16 hex digits.
  * - Values are text.
  * - Vectors and contexts look like `{ writerId: "1-3,5-7" }`.
