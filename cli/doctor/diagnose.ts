@@ -390,7 +390,7 @@ function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
     yield report(
       'PROTOCOL_MISMATCH',
       `${oldest.name} supports protocol ${oldest.max} at most, but ${newest.name} needs ${newest.min}`,
-      `roll back ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
+      `roll back ${newest.name}, then upgrade one minor version at a time (docs/guides/deploy.md)`,
     );
   }
   const distinctVersions = new Set(up.map(({ status }) => status.version));
@@ -402,7 +402,7 @@ function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
     yield report(
       'VERSIONS_DIFFER',
       `the peers run ${versions.join('; ')}`,
-      'finish the upgrade, or roll it back (docs/guides/upgrade.md)',
+      'finish the upgrade, or roll it back (docs/guides/deploy.md)',
     );
   }
 }

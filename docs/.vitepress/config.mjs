@@ -1,30 +1,21 @@
 // The site is built from the repository's Markdown as it is. The README is the home page.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 
-/** The reading order of each folder. Pages that are not listed follow in alphabetical order. */
-const ORDER = {
-  docs: 'index getting-started tour tour.fr consistency supported-range known-issues glossary',
-  'docs/guides':
-    'without-redis nextjs embed client testing buckets caching changes views offline presence sessions idempotency locks transactions placement connectors sinks cluster sizing security proxies kubernetes monitoring backup import change-config move-peer replace-peer deploy upgrade troubleshooting',
-  'docs/reference': 'cli config library adapters http events errors status metrics logs limits permissions',
-  'docs/internals':
-    'architecture invariants replication gossip consensus transactions placement sessions connectors security ageing storage log-format backup-format protocol simulator robustness benchmarks decisions',
-};
-
-function buildGroup(text, folder) {
-  const files = existsSync(join(ROOT, folder)) ? readdirSync(join(ROOT, folder)).sort() : [];
-  const names = files.filter((file) => file.endsWith('.md')).map((file) => file.slice(0, -'.md'.length));
-  const ordered = new Set([...ORDER[folder].split(' ').filter((name) => names.includes(name)), ...names]);
-  const items = [...ordered].map((name) => ({
-    text: /^# (.*)$/m.exec(readFileSync(join(ROOT, folder, `${name}.md`), 'utf8'))?.[1] ?? name,
-    link: `/${folder}/${name === 'index' ? '' : name}`,
-  }));
-  return { text, items, collapsed: false };
+/** Each section of docs/index.md is one group, with the pages that it lists. */
+function buildSidebar() {
+  const index = readFileSync(join(ROOT, 'docs/index.md'), 'utf8');
+  const sections = index.split(/^## /m).slice(1);
+  return sections.map((section) => {
+    const [heading] = section.split('\n');
+    const links = [...section.matchAll(/^- \[(.*)\]\((.*)\.md\)$/gm)];
+    const items = links.map(([, text, path]) => ({ text, link: `/docs/${path}` }));
+    return { text: heading, items, collapsed: false };
+  });
 }
 
 /** A markdown-it rule. A link to a file that is not a page, such as a source file, becomes its path. */
@@ -97,7 +88,7 @@ export default {
     attrs: { disable: true },
     // Shiki has no grammar for these, and would warn at every block.
     languages: ['hex', 'haproxy'].map((name) => ({ name, scopeName: `source.${name}`, patterns: [] })),
-    languageAlias: { cjs: 'js' },
+    languageAlias: { cjs: 'js', mjs: 'js' },
     config(md) {
       md.core.ruler.push('adapt-links', adaptLinks);
       md.core.ruler.push('label-cells', labelCells);
@@ -112,11 +103,6 @@ export default {
       { text: 'Security', link: '/SECURITY' },
       { text: 'Changelog', link: '/CHANGELOG' },
     ],
-    sidebar: [
-      buildGroup('Start here', 'docs'),
-      buildGroup('Guides', 'docs/guides'),
-      buildGroup('Reference', 'docs/reference'),
-      buildGroup('Internals', 'docs/internals'),
-    ],
+    sidebar: buildSidebar(),
   },
 };

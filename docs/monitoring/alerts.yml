@@ -1,4 +1,4 @@
-# Prometheus alert rules. README.md in this folder explains how to load them. Each `runbook` is a page of this repository.
+# Prometheus alert rules. docs/guides/monitoring.md explains how to load them. Each `runbook` is a page of this repository.
 groups:
   - name: rumeur
     rules:
@@ -9,7 +9,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is down, or Prometheus cannot reach it'
           action: Check its log and restart it. The other peers keep running, and it catches up automatically.
-          runbook: docs/guides/troubleshooting.md#a-peer-is-unreachable
+          runbook: docs/guides/monitoring.md#a-peer-is-unreachable
 
       - alert: RumeurPeerNotReady
         expr: rumeur_ready == 0
@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is running, but is not ready for requests'
           action: Request /readyz?verbose for the reason. Usually it is still catching up, its disk has failed, or it was decommissioned.
-          runbook: docs/guides/troubleshooting.md#the-disk-fails
+          runbook: docs/guides/monitoring.md#the-disk-fails
 
       - alert: RumeurReadOnly
         expr: rumeur_read_only == 1
@@ -27,7 +27,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} rejects writes, because its disk is full or has failed'
           action: Free some space, or check the disk. The peer then resumes automatically. Until then, write to another peer.
-          runbook: docs/guides/troubleshooting.md#the-disk-is-full
+          runbook: docs/guides/monitoring.md#the-disk-is-full
 
       - alert: RumeurDiskFilling
         expr: rumeur_disk_available_bytes / rumeur_disk_size_bytes < 0.1
@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space'
           action: Free some space, or enlarge the disk. A peer with a full disk rejects writes.
-          runbook: docs/guides/troubleshooting.md#the-disk-is-full
+          runbook: docs/guides/monitoring.md#the-disk-is-full
 
       - alert: RumeurPeersApart
         expr: max by (job) (rumeur_peers{state="down"}) > 0
@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: Other peers cannot reach a peer, so no writes replicate to or from it
           action: Run getPeers, which names it and shows up to when its writes have arrived. Start it, or repair the network. If it is gone for good, run decommission <id>.
-          runbook: docs/guides/troubleshooting.md#a-peer-is-unreachable
+          runbook: docs/guides/monitoring.md#a-peer-is-unreachable
 
       - alert: RumeurOutOfSync
         expr: rumeur_in_sync == 0 unless on (job, instance) rumeur_peers{state="down"} > 0
@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: Writes from other peers take {{ $value | humanizeDuration }} to reach {{ $labels.instance }}
           action: Check the network, the load of this peer, and the clocks of all peers.
-          runbook: docs/guides/troubleshooting.md#writes-fail-with-clock_drift
+          runbook: docs/guides/monitoring.md#writes-fail-with-clock_drift
 
       - alert: RumeurWritesFail
         expr: rumeur_write_success_ratio < 0.99
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: The p99 write latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}
           action: Usually the disk is slow to flush. Check its load, or reconsider the durability setting.
-          runbook: docs/guides/cluster.md#choose-the-durability
+          runbook: docs/consistency.md#durability
 
       - alert: RumeurDiverged
         expr: increase(rumeur_divergences_total[1h]) > 0
@@ -89,7 +89,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} and a neighbour had equal version vectors but different data'
           action: The peers repair the difference automatically. This should never happen, so please report it with the logs of both.
-          runbook: docs/guides/troubleshooting.md#peers-return-different-values
+          runbook: docs/guides/monitoring.md#peers-return-different-values
 
       - alert: RumeurNoLeader
         expr: rumeur_has_leader == 0
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has no leader for the bucket {{ $labels.bucket }}'
           action: Writes and locks fail on this peer. Run `rumeur <config> voters <bucket>`, which lists the missing voters and suggests a fix.
-          runbook: docs/guides/troubleshooting.md#a-bucket-has-no-leader
+          runbook: docs/guides/monitoring.md#a-bucket-has-no-leader
 
       - alert: RumeurVoterMissing
         expr: rumeur_voters_missing > 0 and rumeur_voter_failure_tolerance > 0
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: A transaction in the bucket {{ $labels.bucket }} cannot finish
           action: Its keys may be locked. Run `rumeur <config> status --cluster`, and repair any bucket without a leader and any partition.
-          runbook: docs/guides/troubleshooting.md#a-transaction-is-stuck
+          runbook: docs/guides/monitoring.md#a-transaction-is-stuck
 
       - alert: RumeurBucketConflict
         expr: max by (job) (rumeur_bucket_warnings{code="conflict"}) > 0

@@ -286,7 +286,7 @@ export interface KeyValueStore extends KeyReader {
   changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
   /**
    * Keeps all entries of a prefix in memory, and follows their changes. A write appears in the view shortly after
-   * the write resolves. See docs/guides/views.md.
+   * the write resolves. See docs/guides/changes.md.
    *
    * ```ts
    * const flags = db.view<boolean>({ prefix: 'flag:' });
@@ -499,7 +499,7 @@ export interface Database extends KeyValueStore, Admin {
   sessionToken(): string;
   /**
    * Returns a session that sees at least what the session of `token` saw, at every peer. A call waits for
-   * those writes within its deadline, and then fails with `SESSION_BEHIND`. See docs/guides/sessions.md.
+   * those writes within its deadline, and then fails with `SESSION_BEHIND`. See docs/guides/client.md.
    *
    * The session shares the connections of this database, and is cheap enough to create for each HTTP request.
    * You need not close it. Closing it ends only its own streams and locks.

@@ -1,4 +1,4 @@
-/** What an operator can say that a copied data directory is. See docs/guides/move-peer.md. */
+/** What an operator can say that a copied data directory is. See docs/guides/replace-peer.md. */
 export const COPY_ANSWERS = ['moved', 'restored'] as const;
 export type CopyAnswer = (typeof COPY_ANSWERS)[number];
 
@@ -15,4 +15,4 @@ export const COPY_HINT = `nothing was changed. Say what the copy is:
   restored (it may be old, and rejoins its cluster as a new peer): \`rumeur <config> start --if-copied restored\`
   A test cluster is neither. At a peer of the original cluster, run \`rumeur <its config> backup create test.backup\`. Give each test peer a new config and an empty data directory, and run \`rumeur <its config> start --restore-from test.backup --generation test\`.
   If nothing was copied, the file system changes its inode numbers at each mount, as sshfs does. Keep the answer "moved" in the config there.
-  In a container, set RUMEUR_IF_COPIED. In an application, set "ifCopied" in the config. See docs/guides/move-peer.md`;
+  In a container, set RUMEUR_IF_COPIED. In an application, set "ifCopied" in the config. See docs/guides/replace-peer.md`;

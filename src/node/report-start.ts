@@ -11,12 +11,12 @@ const UNCLEAN_MESSAGE = 'the store was not closed cleanly or was modified afterw
 const MOVED_MESSAGE =
   'the data directory was moved. This peer keeps its id, so the original must not run again';
 const RESTORED_WARNING =
-  'the data directory was restored, so this peer has a new id, and votes only after a leader has added it. If half of the voters or more were restored, recover the quorum: see docs/guides/move-peer.md';
+  'the data directory was restored, so this peer has a new id, and votes only after a leader has added it. If half of the voters or more were restored, recover the quorum: see docs/guides/replace-peer.md';
 const SEEDS_WARNING =
   '"peers" no longer lists any former seed, but this peer stays in its cluster, and shares its data with any new seed. To leave the cluster, run decommission';
 
 /**
- * Logs where the store comes from, and where it disagrees with the config. See docs/guides/change-config.md.
+ * Logs where the store comes from, and where it disagrees with the config. See docs/guides/replace-peer.md.
  * @param options `isAttached` is whether the peer uses the application's server
  */
 export async function reportStart(

@@ -65,6 +65,16 @@ describe('links', () => {
   });
 });
 
+test('docs/index.md, which is also the sidebar of the site, lists each page once, by its title', () => {
+  const index = readPage('docs/index.md');
+  const others = pages.filter(({ path }) => path.startsWith('docs/') && path !== index.path);
+  const expected = others.map(({ path, text }) => {
+    const title = /^# (.*)$/m.exec(text)?.[1] ?? '';
+    return `- [${title}](${posix.relative('docs', path)})`;
+  });
+  expect(index.text.match(/^- .*/gm)?.toSorted()).toEqual(expected.toSorted());
+});
+
 describe('source files that the docs name', () => {
   const SOURCE_FOLDERS = ['bench', 'cli', 'console', 'scripts', 'simulator', 'src', 'test'];
   /** A code span that consists of a path, without wildcards or placeholders. */
@@ -105,7 +115,7 @@ test('each alert is documented and links to a runbook', () => {
   expect(names.length).toBeGreaterThan(5);
   expect(runbooks).toHaveLength(names.length);
   expect(runbooks.filter((link) => !isValidLink(readme, link))).toEqual([]);
-  const { text } = readPage('docs/monitoring/README.md');
+  const { text } = readPage('docs/guides/monitoring.md');
   expect(names.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
 });
 

@@ -24,12 +24,15 @@ test.each(['docs/tour.md', 'docs/tour.fr.md'])('the commands of %s have no comme
   expect(listCommands(readPage(path)).filter((command) => command.includes('#'))).toEqual([]);
 });
 
-test('each guide with commands names its shell, once', () => {
+test('each guide with commands links to the note on shells, once', () => {
   const guides = readPages().filter(
     (page) => page.path.startsWith('docs/guides/') && listCommands(page).length > 0,
   );
-  const silent = guides.filter(({ text }) => text.match(/interactivecomments.*Git Bash/g)?.length !== 1);
+  const silent = guides.filter(
+    ({ text }) => text.match(/getting-started\.md#shells|interactivecomments/g)?.length !== 1,
+  );
   expect(silent.map(({ path }) => path)).toEqual([]);
+  expect(readPage('docs/getting-started.md').text).toMatch(/interactivecomments.*Git Bash/);
 });
 
 test('the help uses single quotes, which cmd.exe does not know, only around JSON', async () => {

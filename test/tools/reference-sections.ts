@@ -9,7 +9,7 @@ import { COMMAND_SECTIONS } from './commands-reference.ts';
 import { buildJsonSchema, type Field } from './config-fields.ts';
 import { LIBRARY_SECTIONS } from './library-reference.ts';
 import { code, escapeProse, table, toSentence } from './markdown-builders.ts';
-import { type MarkdownPage, readPages, parseTableRows } from './markdown.ts';
+import { type MarkdownPage, parseTableRows } from './markdown.ts';
 import { OPERATION_SECTIONS } from './operations-reference.ts';
 import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.ts';
 
@@ -138,31 +138,10 @@ function renderPermissions(): string {
   );
 }
 
-const FOLDERS = { 'Start here': '', Guides: 'guides/', Reference: 'reference/', Internals: 'internals/' };
-
-function formatPageLink({ path, text }: MarkdownPage): string {
-  const title = /^# (.*)$/m.exec(text)?.[1] ?? path;
-  return `- [${title}](${path.slice('docs/'.length)})`;
-}
-
-/** Lists every page of docs/ by its title. */
-function renderContents(): string {
-  const pages = readPages().filter(({ path }) => path !== 'docs/index.md');
-  return Object.entries(FOLDERS)
-    .flatMap(([heading, folder]) => {
-      const links = pages
-        .filter(({ path }) => path.replace(/[^/]+$/, '') === `docs/${folder}`)
-        .map(formatPageLink);
-      return links.length === 0 ? [] : [`## ${heading}`, links.sort().join('\n')];
-    })
-    .join('\n\n');
-}
-
 type Renderer = (page: MarkdownPage) => string | Promise<string>;
 
 /** The renderers, keyed by page and then by the name in the marker `<!-- generated: name -->`. */
 export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>>>> = {
-  index: { contents: renderContents },
   'reference/cli': COMMAND_SECTIONS,
   'reference/config': { fields: renderConfig },
   'reference/library': LIBRARY_SECTIONS,

@@ -74,7 +74,7 @@ async function readColumns(
   if (problems.length === 0) return written;
   const message = `the table "${table}" has the wrong shape: ${problems.join('; ')}`;
   throw new RumeurError('TARGET_INVALID', message, {
-    hint: 'alter the table, or list its columns in "to.columns"; see docs/guides/sinks.md',
+    hint: 'alter the table, or list its columns in "to.columns"; see docs/guides/connectors.md',
   });
 }
 

@@ -313,7 +313,7 @@ function explainError(error: unknown): RumeurError {
   }
   if (TABLE_ERROR.test(readCode(error))) {
     return new RumeurError('TARGET_INVALID', message, {
-      hint: 'correct the table or the grants of the user; see docs/guides/sinks.md',
+      hint: 'correct the table or the grants of the user; see docs/guides/connectors.md',
     });
   }
   return new RumeurError('TARGET_FAILED', message, {

@@ -34,7 +34,7 @@ const peerState = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']
 export type PeerState = Infer<typeof peerState>;
 
 const linkFailure = z.strictObject({
-  /** A stable code. docs/guides/troubleshooting.md explains each one. */
+  /** A stable code. docs/guides/monitoring.md lists them. */
   cause: z.enum(LINK_FAILURE_CAUSES),
   message: text,
   /** What the operator must do next. */

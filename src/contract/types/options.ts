@@ -142,7 +142,7 @@ export interface CommitOptions {
    * go to any peer. Outside a leader bucket, a partition or a crash can make it run as a new write.
    *
    * The write fails with `ARGUMENT_INVALID` if the idempotency key was used for a different request, and with
-   * `RATE_LIMITED` if the caller has too many idempotency keys. See docs/guides/idempotency.md.
+   * `RATE_LIMITED` if the caller has too many idempotency keys. See docs/guides/transactions.md.
    */
   readonly idempotencyKey?: string | undefined;
   /**
@@ -200,7 +200,7 @@ export interface SetOptions extends WriteOptions {
   /**
    * Ties the key to this embedded peer or remote client. The key disappears when its writer closes, crashes
    * or is unreachable for about 4 s, and returns when the writer does. Watchers see a delete and a set.
-   * Requires an `lww` bucket, and excludes `idempotencyKey`. Default: false. See docs/guides/presence.md.
+   * Requires an `lww` bucket, and excludes `idempotencyKey`. Default: false. See docs/guides/changes.md.
    */
   readonly ephemeral?: boolean | undefined;
 }

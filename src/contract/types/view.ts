@@ -33,7 +33,7 @@ export interface ViewSnapshot<T = Json> {
 
 /**
  * All entries of a prefix, kept current in memory. The functions need no `this`. Readers share the values, so
- * objects and arrays are frozen. See docs/guides/views.md.
+ * objects and arrays are frozen. See docs/guides/changes.md.
  */
 export interface LiveView<T = Json> {
   /**

@@ -1,6 +1,6 @@
 /**
  * `rumeur/next`: cache handlers that share pages, data and revalidations between Next.js servers.
- * See docs/guides/nextjs.md.
+ * See docs/guides/without-redis.md.
  *
  * @packageDocumentation
  */

@@ -9,7 +9,7 @@ const describeRemoval = (command: string, condition = ''): string =>
 
 /** For a peer that reaches no other peer. It cannot know whether the others are gone, so it offers no removal. */
 export const OFFLINE_HINT =
-  'check the network, and that the other peers are running. This peer reconnects by itself. docs/guides/troubleshooting.md#a-peer-is-offline has further steps';
+  'check the network, and that the other peers are running. This peer reconnects by itself. docs/guides/monitoring.md#a-peer-is-offline has further steps';
 
 export const describeAbsentPeer = (id = '<id>'): string =>
   describeRemoval(`decommission -- ${id}`, ' and most other peers are up');

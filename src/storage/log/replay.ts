@@ -344,7 +344,7 @@ function checkFormat({ format }: Checkpoint): void {
     {
       hint:
         format > LOG_FORMAT
-          ? 'nothing was changed: run the newer version that wrote it, or see "Roll back" in docs/guides/upgrade.md'
+          ? 'nothing was changed: run the newer version that wrote it, or see "Roll back" in docs/guides/deploy.md'
           : 'nothing was changed: take a backup with the version that wrote it, and start with --restore-from and an empty data directory',
     },
   );

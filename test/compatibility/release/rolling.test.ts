@@ -1,4 +1,4 @@
-/** Follows docs/guides/upgrade.md under load. Every client is one of the last release. The tests run in order. */
+/** Follows docs/guides/deploy.md under load. Every client is one of the last release. The tests run in order. */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
 import type { Database } from '../../../src/index.ts';

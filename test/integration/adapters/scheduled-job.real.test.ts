@@ -1,4 +1,4 @@
-/** Runs the scheduled job recipe of docs/guides/locks.md in real processes. */
+/** Runs the scheduled job recipe of docs/guides/transactions.md in real processes. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { readPage, ROOT } from '../../tools/markdown.ts';
 import { openVoters } from '../../tools/voters.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 
-const GUIDE = readPage('docs/guides/locks.md').text;
+const GUIDE = readPage('docs/guides/transactions.md').text;
 /** The source of `runIfDue`, up to the first closing brace that is not indented. */
 const RECIPE = /^async function runIfDue.*?^}$/ms.exec(GUIDE)?.[0] ?? '';
 

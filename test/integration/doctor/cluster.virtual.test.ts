@@ -20,7 +20,7 @@ beforeEach(() => {
 afterEach(() => cluster.stop());
 
 test('the guide lists every code', () => {
-  const { text } = readPage('docs/guides/troubleshooting.md');
+  const { text } = readPage('docs/guides/monitoring.md');
   const undocumented = Object.keys(CODES).filter((code) => !text.includes(`\`${code}\``));
   expect(undocumented).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Tests each row of the table in docs/guides/change-config.md. */
+/** Tests the edits of "Rename or reconfigure a peer" in docs/guides/replace-peer.md. */
 import { randomUUID } from 'node:crypto';
 import { chmodSync, cpSync, renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -95,7 +95,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
-/** Restores the whole cluster from copies, as in docs/guides/move-peer.md. */
+/** Restores the whole cluster from copies, as in docs/guides/replace-peer.md. */
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
   cpSync(join(fixture.folder, 'node1'), join(fixture.folder, 'backup'), { recursive: true });

@@ -12,7 +12,7 @@ const GUIDE_SECTIONS = readPage('docs/guides/cluster.md').text.split('\n## ');
 const SECTION = GUIDE_SECTIONS.find((section) => section.startsWith('Start and join\n')) ?? '';
 const SHELL_BLOCKS = SECTION.match(/^```sh$.*?^```$/gms) ?? [];
 const [FIRST_HOST_STEPS = [], JOIN_STEPS = [], CLIENT_STEPS = []] = SHELL_BLOCKS.map(parseSteps);
-const PROXY_BLOCKS = parseCodeBlocks(readPage('docs/guides/proxies.md'));
+const PROXY_BLOCKS = parseCodeBlocks(readPage('docs/guides/deploy.md'));
 const FORWARDING = PROXY_BLOCKS.findLast(({ language }) => language === 'nginx')?.text;
 
 /** An nginx config with a plain web site, naive proxies, and the proxy that the docs recommend. */

@@ -1,4 +1,4 @@
-/** Tests the procedures and the limits in docs/guides/move-peer.md. */
+/** Tests the procedures and the limits in docs/guides/replace-peer.md. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

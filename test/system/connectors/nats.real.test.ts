@@ -152,7 +152,7 @@ describe('in JetStream', () => {
     for (const key of ['paid/1.a', 'deleted']) await write(key, 2);
     await write('deleted');
     await sink.mark?.({ type: 'copyFinished', id: 'finish', bucket });
-    const program = parseCodeBlocks(readPage('docs/guides/sinks.md')).find(
+    const program = parseCodeBlocks(readPage('docs/guides/connectors.md')).find(
       ({ language }) => language === 'javascript',
     );
     const env = { ...process.env, NATS_SERVER: new URL(nats.url).host, NATS_PASSWORD: nats.password };

@@ -78,7 +78,7 @@ describe('in Redis', () => {
   });
 
   test('a runner with the permissions from the guide copies again after the loss of all data', async () => {
-    const [line = ''] = /The Redis user needs.*/.exec(readPage('docs/guides/sinks.md').text) ?? [];
+    const [line = ''] = /The Redis user needs.*/.exec(readPage('docs/guides/connectors.md').text) ?? [];
     const commands = [...line.matchAll(/`(\w+)`/g)].map(([, name = '']) => `+${name}`);
     await redis.command('ACL', 'SETUSER', 'narrow', 'on', `>${redis.password}`, '~*', ...commands);
     const to = { type: 'redis', url: buildUrlForUser('narrow'), keyPrefix } as const;

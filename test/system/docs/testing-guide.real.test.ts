@@ -7,9 +7,9 @@ import { NODE } from '../../tools/test-peer.ts';
 const TIMEOUT_MS = 60_000;
 
 test(
-  'the test with two peers of docs/guides/testing.md passes, and its process exits',
+  'the test with two peers of docs/guides/embed.md passes, and its process exits',
   () => {
-    const blocks = parseCodeBlocks(readPage('docs/guides/testing.md'));
+    const blocks = parseCodeBlocks(readPage('docs/guides/embed.md'));
     const input = blocks.find(({ text }) => text.includes('removePeer'))?.text;
     const options = { cwd: ROOT, input, encoding: 'utf8', timeout: TIMEOUT_MS } as const;
     const { status, stdout } = spawnSync(NODE, ['--test-reporter=tap', '--input-type=module'], options);

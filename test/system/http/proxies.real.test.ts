@@ -10,7 +10,7 @@ import type { Peer } from '../../../src/index.ts';
 import { CLIENTS_PATH } from '../../../src/net/url-paths.ts';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.ts';
 import { eventually } from '../../tools/eventually.ts';
-import { ROOT } from '../../tools/markdown.ts';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { requireProgram } from '../../tools/programs.ts';
 import { connect, callForValue } from '../../tools/socket-client.ts';
@@ -24,7 +24,7 @@ const fixture = new PeerFixture();
 afterEach(() => fixture.close());
 
 describe.each(['nginx', 'haproxy'] as const)(
-  '%s with the configuration from docs/guides/proxies.md',
+  '%s with the configuration from docs/guides/deploy.md',
   (name) => {
     const peers = new PeerFixture(SECURE);
     let one: Peer;
@@ -253,4 +253,13 @@ test('promtool accepts the metrics and the alert rules', async () => {
   } finally {
     await Promise.all([peer.close(), other.close()]);
   }
+});
+
+test('promtool accepts the Prometheus config of the guide', () => {
+  const blocks = parseCodeBlocks(readPage('docs/guides/monitoring.md'));
+  const config = blocks.find(({ language }) => language === 'yaml')?.text ?? '';
+  expect(config).toContain('job_name: rumeur');
+  const args = ['check', 'config', '--syntax-only', fixture.write('prometheus.yml', config)];
+  const { status, stderr } = spawnSync(requireProgram('promtool'), args, { encoding: 'utf8' });
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
 });

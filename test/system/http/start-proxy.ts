@@ -22,7 +22,7 @@ const LAUNCHERS = {
 
 /** Returns the guide's configurations for a proxy, in order. */
 export function readProxyConfigs(name: keyof typeof LAUNCHERS): string[] {
-  const blocks = parseCodeBlocks(readPage('docs/guides/proxies.md'));
+  const blocks = parseCodeBlocks(readPage('docs/guides/deploy.md'));
   return blocks.filter(({ language }) => language === name).map(({ text }) => text);
 }
 

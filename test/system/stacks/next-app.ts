@@ -1,4 +1,4 @@
-/** Runs the application in ./next, together with the files of docs/guides/nextjs.md. */
+/** Runs the application in ./next, together with the files of docs/guides/without-redis.md. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -37,7 +37,7 @@ export class NextApp {
   static async install(settings: NextSettings): Promise<NextApp> {
     const project = await createUserProject(PACKAGES, `${ROOT}test/system/stacks/next`);
     const { directory } = project;
-    await writeGuideFiles('docs/guides/nextjs.md', directory);
+    await writeGuideFiles('docs/guides/without-redis.md', directory);
     await rm(join(directory, 'app', settings.cacheComponents ? '(classic)' : '(components)'), {
       recursive: true,
     });

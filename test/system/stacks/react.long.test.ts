@@ -17,7 +17,7 @@ import { launchChromium } from '../browser/chromium.ts';
 import { runIn } from './installed-project.ts';
 
 const guide = readPage('docs/guides/security.md');
-const blocks = [...parseCodeBlocks(guide), ...parseCodeBlocks(readPage('docs/guides/views.md'))];
+const blocks = [...parseCodeBlocks(guide), ...parseCodeBlocks(readPage('docs/guides/changes.md'))];
 const findBlock = (part: string): string => blocks.find(({ text }) => text.includes(part))?.text ?? '';
 const TTL_SECONDS = 8;
 const SHOW = `

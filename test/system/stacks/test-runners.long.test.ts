@@ -1,4 +1,4 @@
-/** Runs docs/guides/testing.md, and further tests with fake timers, against the installed package. */
+/** Runs the tests of docs/guides/embed.md, and further tests with fake timers, against the installed package. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ const JEST = [
   '--runInBand',
 ];
 const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--testTimeout=30000'];
-/** The file for each code block of the guide, in order. */
+/** The file for each test of the guide, in order. */
 const GUIDE_FILES = ['guide.spec.mjs', 'guide-two-peers.mjs'];
 
 let project: UserProject;
@@ -25,7 +25,9 @@ beforeAll(async () => {
     ['jest@30.5.2', 'vitest@5.1.2'],
     join(ROOT, 'test/system/stacks/fake-timers'),
   );
-  const blocks = parseCodeBlocks(readPage('docs/guides/testing.md'));
+  const blocks = parseCodeBlocks(readPage('docs/guides/embed.md')).filter(
+    ({ language }) => language === 'mjs',
+  );
   expect(blocks).toHaveLength(GUIDE_FILES.length);
   for (const [index, file] of GUIDE_FILES.entries()) {
     await writeFile(join(project.directory, file), blocks[index]?.text ?? '');

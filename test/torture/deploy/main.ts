@@ -26,7 +26,7 @@ const command = new Command('npm run torture -- deploy')
   .option('--repeat <n>', 'number of runs of each setup', parsePositive, 1)
   .option('--users <n>', 'number of shoppers; the minimum rate changes in proportion', parsePositive)
   .option('--allow-slow', 'report a low rate on a busy CPU, but do not fail for it', false)
-  .option('--checkout <folder>', 'take the build and the config of nginx from another checkout')
+  .option('--checkout <folder>', 'take the build from another checkout')
   .option('--keep', 'keep the logs and data of a passed run too', false)
   .parse();
 const options = command.opts<{

@@ -2,17 +2,17 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.ts';
-import { parseCodeBlocks } from '../../tools/markdown.ts';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { requireProgram } from '../../tools/programs.ts';
 import { stopProcess } from '../../tools/stop-process.ts';
 
-const GUIDE = 'docs/guides/proxies.md';
+const GUIDE = 'docs/guides/deploy.md';
 /** The consecutive `server` lines of the upstream. The group is the parameters of the last one. */
 const SERVER_LINES = /(?:^ *server 127\.0\.0\.1:\d+(.*);\n)+/m;
 const TEMP_PATHS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
 
-/** nginx with the config from the guide of a checkout. Only the addresses and the certificate differ. */
+/** nginx with the config from the guide. Only the addresses and the certificate differ. */
 export class Nginx {
   readonly #documented: string;
   readonly #folder: string;
@@ -21,8 +21,8 @@ export class Nginx {
   #reloads = 0;
   #child: ChildProcess | undefined;
 
-  constructor(checkout: string, folder: string, pemFile: string) {
-    const blocks = parseCodeBlocks({ path: GUIDE, text: readFileSync(join(checkout, GUIDE), 'utf8') });
+  constructor(folder: string, pemFile: string) {
+    const blocks = parseCodeBlocks(readPage(GUIDE));
     const block = blocks.find(({ language, text }) => language === 'nginx' && SERVER_LINES.test(text));
     if (!block) throw new Error(`${GUIDE} has no nginx config with an upstream`);
     this.#documented = block.text.replaceAll('/etc/ssl/rumeur.pem', pemFile);

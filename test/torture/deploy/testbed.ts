@@ -57,7 +57,7 @@ export interface Host {
 
 export interface TestbedOptions {
   readonly setup: SetupName;
-  /** A built checkout. It supplies the library, the command line and the config of nginx. */
+  /** A built checkout. It supplies the library and the command line. */
   readonly checkout: string;
   readonly folder: string;
   readonly recorder: Recorder;
@@ -78,7 +78,7 @@ export class Testbed {
   #credentials = { token: '', fingerprint: '' };
 
   constructor(options: TestbedOptions) {
-    const { folder, checkout } = options;
+    const { folder } = options;
     this.#options = options;
     const authority = new CertificateAuthority(folder, 'ca');
     const { cert, key } = authority.issue();
@@ -86,8 +86,8 @@ export class Testbed {
     writeFileSync(pemFile, cert + key);
     writeFileSync(join(folder, 'secret'), randomBytes(32).toString('base64'), { mode: 0o600 });
     this.ca = authority.cert;
-    this.appProxy = new Nginx(checkout, join(folder, 'app-proxy'), pemFile);
-    this.peerProxy = new Nginx(checkout, join(folder, 'peer-proxy'), pemFile);
+    this.appProxy = new Nginx(join(folder, 'app-proxy'), pemFile);
+    this.peerProxy = new Nginx(join(folder, 'peer-proxy'), pemFile);
     process.on('exit', this.#onExit);
   }
 
