@@ -12,7 +12,6 @@ import {
   readPage,
   readPages,
   ROOT,
-  parseTableRows,
   type MarkdownPage,
 } from '../tools/markdown.ts';
 import { longTest } from '../tools/long.ts';
@@ -159,23 +158,24 @@ describe('config examples', () => {
 });
 
 describe('docs/reference', () => {
-  const findMissing = (page: string, names: readonly string[]): string[] => {
-    const text = extractProse(readPage(`docs/reference/${page}.md`));
+  /** Returns the names that a section of status.md lacks. */
+  const findMissing = (heading: string, names: readonly string[]): string[] => {
+    const sections = extractProse(readPage('docs/reference/status.md')).split(/^## /m);
+    const text = sections.find((section) => section.startsWith(`${heading}\n`)) ?? '';
     return names.filter((name) => !text.includes(`\`${name}\``));
   };
 
   test('gives a remedy for every error code', () => {
-    const rows = parseTableRows(readPage('docs/reference/errors.md'), 6);
-    expect(rows.map(([code = '']) => code.slice(1, -1))).toEqual(ERROR_CODES);
-    const minRemedyLength = 10;
-    const getRemedy = (cells: readonly string[]): string => cells.at(-1) ?? '';
-    expect(rows.filter((cells) => getRemedy(cells).length < minRemedyLength)).toEqual([]);
+    const { text } = readPage('docs/reference/errors.md');
+    // Matches a code, its facts in parentheses, and a text of at least ten characters.
+    const explained = text.match(/(?<=^- `)[A-Z_]+(?=` \([^)]*\): .{10})/gm);
+    expect(explained).toEqual(ERROR_CODES);
   });
 
   test('lists every log event', () => {
     const events = findLogEvents();
     expect(events).toEqual(expect.arrayContaining(['connected', 'divergence', 'remote-close']));
-    expect(findMissing('status', events)).toEqual([]);
+    expect(findMissing('Logs', events)).toEqual([]);
   });
 
   test('lists every field of status and getPeers, and every counter', () => {
@@ -184,7 +184,7 @@ describe('docs/reference', () => {
     const fields = schemas.flatMap(({ shape }) => Object.keys(shape));
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
     const counters = Object.keys(createCounters());
-    expect(findMissing('status', [...fields, ...counters])).toEqual([]);
+    expect(findMissing('Status', [...fields, ...counters])).toEqual([]);
   });
 });
 

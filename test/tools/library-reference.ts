@@ -23,6 +23,9 @@ const HIDDEN_TYPES = new Set([
   'KeyExplanation',
 ]);
 
+/** The page says once that each read has the errors of `get`, and each write those of `set`. */
+const USUAL_ERRORS = /(?<=Throws:) the errors of `[gs]et`(?:;|, and|$)|;\s+the errors of `set`$/g;
+
 function readDocstring(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)?.getText() ?? '';
   // Remove the comment markers, turn links into code, and start a paragraph at each tag.
@@ -35,13 +38,21 @@ function readDocstring(node: ts.Node): string {
       /\s*@(throws|returns|example)/g,
       (_match, tag: string) => `\n\n${toSentence(tag).slice(0, -1)}:`,
     );
-  return escapeProse(text.trim());
+  return escapeProse(
+    text
+      .replace(USUAL_ERRORS, '')
+      .replace(/\n\nThrows: *$/, '')
+      .trim(),
+  );
 }
 
 /** Matches what only the compiler needs: `readonly` fields, and fields of the type `never`, which narrow a union. */
 const COMPILER_HINTS = /^ *readonly \w+\?: never;\n|; readonly \w+\?: never|\breadonly (?=\w+\??:)/gm;
 /** Matches an optional field whose type ends with `undefined`. The group is the field without that type. */
 const OPTIONAL_FIELD = /(\?: [^;\n]*?) \| undefined(?=;| \})/g;
+
+/** Matches the default `Json` of a type parameter, and the check that a value can be stored. */
+const TYPE_CHECKS = /(?<=<T) = Json(?=>)| & AsValue<(?:T|Partial<T>)>/g;
 
 /** Returns the source text of a declaration, without its body. */
 function readSignature(node: ts.Node): string {
@@ -54,6 +65,7 @@ function readSignature(node: ts.Node): string {
     .replace(/^export |\basync /g, '')
     .replace(COMPILER_HINTS, '')
     .replace(OPTIONAL_FIELD, '$1')
+    .replace(TYPE_CHECKS, '')
     .replace(/[\s;]+$/, '');
 }
 
@@ -88,9 +100,13 @@ function findInterface(file: string, name: string): ts.InterfaceDeclaration {
 /** A single line is inline code, which wraps on a narrow screen. */
 const renderCode = (text: string): string => (text.includes('\n') ? fence('ts', text) : code(text));
 
+/** Undoes the formatter's line breaks between parameters. */
+const joinParameters = (signature: string): string =>
+  signature.replaceAll(/(?<=\()\n *|,\n *(?=\))/g, '').replaceAll(/\n */g, ' ');
+
 /** Renders the overloads of one function or method under one heading. */
 function renderOverloads(heading: string, overloads: readonly ts.Node[]): string[] {
-  const signatures = overloads.map(readSignature).join('\n');
+  const signatures = overloads.map(readSignature).map(joinParameters).join('\n');
   return [heading, renderCode(signatures), ...overloads.map(readDocstring)];
 }
 
@@ -126,7 +142,9 @@ function renderMembers(file: string, name: string, level = '###'): string[] {
 function renderHead(node: ts.InterfaceDeclaration): string[] {
   const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
   const docstring = readDocstring(node);
-  const repeatsName = /^The (options|result) of `[\w.]+`\.$/.test(docstring);
+  const repeatsName = /^(The options?|The result of `\w+`|Selects|Makes a call)\b[^.]*\.$/.test(
+    docstring.replaceAll(/(?<=`\w+)\./g, ''),
+  );
   return [`### ${getName(node)}`, heritage.join(' '), repeatsName ? '' : docstring];
 }
 
@@ -137,7 +155,7 @@ const renderHandle = (file: string, name: string): string[] => [
 ];
 
 function renderField(member: ts.TypeElement): string {
-  const signature = code(readSignature(member).replace(/\s+/g, ' '));
+  const signature = code(joinParameters(readSignature(member)));
   const description = readDocstring(member).replaceAll(/\n(?!\n)/g, '\n  ');
   return description === '' ? `- ${signature}` : `- ${signature}: ${description}`;
 }

@@ -49,7 +49,13 @@ function renderRoute(route: CallForm, event: CallForm | undefined): string {
   const parts = [code(route.form)];
   const body = BODY_EXAMPLE.exec(route.example)?.[1];
   if (body !== undefined) parts.push(`with ${code(body)}`);
-  if (!event || !returnsSameFields(route, event)) parts.push(`returns ${code(route.response)}`);
+  if (!event || !returnsSameFields(route, event)) {
+    // A list is wrapped in an object, with the fields of its page.
+    const shape = event?.response.startsWith('[{')
+      ? route.response.replace(event.response, '[...]')
+      : route.response;
+    parts.push(`returns ${code(shape)}`);
+  }
   return `- ${parts.join(' ')}`;
 }
 

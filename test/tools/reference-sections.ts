@@ -9,7 +9,7 @@ import { COMMAND_SECTIONS } from './commands-reference.ts';
 import { buildJsonSchema, type Field } from './config-fields.ts';
 import { LIBRARY_SECTIONS } from './library-reference.ts';
 import { code, escapeProse, table, toSentence } from './markdown-builders.ts';
-import { type MarkdownPage, parseTableRows } from './markdown.ts';
+import type { MarkdownPage } from './markdown.ts';
 import { OPERATION_SECTIONS } from './operations-reference.ts';
 import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.ts';
 
@@ -22,9 +22,10 @@ function describeType({ enum: values, anyOf, type = '', minimum, maximum }: Fiel
   return maximum === Number.MAX_SAFE_INTEGER ? `at least ${min}` : `${min} to ${max}`;
 }
 
-function listFields(path: string, field: Field): string[][] {
-  const showsDefault = field.default !== undefined && !field.properties && !field.additionalProperties;
-  const shown = showsDefault ? code(JSON.stringify(field.default).replaceAll(',', ', ')) : '';
+type ConfigField = readonly [path: string, field: Field];
+
+/** Lists a field and all fields inside it. */
+function listFields(path: string, field: Field): ConfigField[] {
   const children = [field, ...(field.anyOf ?? [])].flatMap(({ properties = {} }) =>
     Object.entries(properties),
   );
@@ -32,72 +33,79 @@ function listFields(path: string, field: Field): string[][] {
   const item = path === 'connectors' ? undefined : field.additionalProperties;
   const perName = item ? Object.entries(item.properties ?? {}) : [];
   return [
-    [code(path), shown, describeType(field), escapeProse(field.description ?? '')],
+    [path, field],
     ...children.flatMap(([name, child]) => listFields(`${path}.${name}`, child)),
     ...perName.flatMap(([name, child]) => listFields(`${path}.<name>.${name}`, child)),
   ];
 }
 
+/** Renders the path of a field, with its default unless that is an object. */
+function renderFieldHead([path, field]: ConfigField): string {
+  const showsDefault = field.default !== undefined && !field.properties && !field.additionalProperties;
+  return showsDefault ? `${code(path)} = ${code(JSON.stringify(field.default))}` : code(path);
+}
+
+function describeField([, field]: ConfigField): string {
+  const values = field.properties ? '' : ` (${describeType(field)})`;
+  return `${values}: ${escapeProse(field.description ?? '')}`;
+}
+
+/** The fields of the three quotas differ only in their defaults, so they share their lines. */
+function renderFields(fields: readonly ConfigField[]): string {
+  const groups = [...Map.groupBy(fields, describeField)];
+  return groups.map(([text, group]) => `- ${group.map(renderFieldHead).join(', ')}${text}`).join('\n');
+}
+
 function renderConfig(): string {
-  const head = ['Field', 'Default', 'Values', 'Description'];
-  const fields = Object.entries(buildJsonSchema().properties ?? {}).map(([name, field]) => ({
+  const groups = Object.entries(buildJsonSchema().properties ?? {}).map(([name, field]) => ({
     name,
-    rows: listFields(name, field),
+    fields: listFields(name, field),
   }));
-  const simple = fields.filter(({ rows }) => rows.length === 1).flatMap(({ rows }) => rows);
-  const sections = fields.filter(({ rows }) => rows.length > 1);
+  const simple = groups.filter(({ fields }) => fields.length === 1).flatMap(({ fields }) => fields);
+  const sections = groups.filter(({ fields }) => fields.length > 1);
   return [
-    table(head, simple),
-    ...sections.flatMap(({ name, rows }) => [`### ${name}`, table(head, rows)]),
+    renderFields(simple),
+    ...sections.flatMap(({ name, fields }) => [`### ${name}`, renderFields(fields)]),
   ].join('\n\n');
 }
 
-/**
- * Renders the table of error codes. The last column is hand-written, so it is copied from the existing page.
- */
+/** Captures the code and the text of each line of the list of errors. */
+const ERROR_LINE = /^- `([A-Z_]+)` \(.*?\): (.*)$/gm;
+
+/** Renders the list of error codes. The text of each is hand-written, so it is copied from the existing page. */
 function renderErrors(page: MarkdownPage): string {
-  const advice = new Map(parseTableRows(page, 2).map((cells) => [cells[0], cells.at(-1)]));
-  return table(
-    ['Code', 'HTTP', 'Exit', 'Retryable', 'May have written', 'Cause and remedy'],
-    ERROR_CODES.map((name) => [
-      code(name),
-      String(ERROR_STATUSES[name].httpStatus),
-      String(getExitCode(name)),
-      ERROR_TABLE[name].retryable ? 'yes' : 'no',
-      ERROR_TABLE[name].mayHaveWritten ? 'yes' : 'no',
-      advice.get(code(name)) ?? '',
-    ]),
-  );
+  const advice = new Map(page.text.matchAll(ERROR_LINE).map(([, name, text]) => [name, text]));
+  const lines = ERROR_CODES.map((name) => {
+    const facts = [String(ERROR_STATUSES[name].httpStatus), `exit ${getExitCode(name)}`];
+    if (ERROR_TABLE[name].retryable) facts.push('retryable');
+    if (ERROR_TABLE[name].mayHaveWritten) facts.push('may have written');
+    return `- ${code(name)} (${facts.join(', ')}): ${advice.get(name) ?? ''}`;
+  });
+  return lines.join('\n');
 }
 
-const renderCapacities = (): string =>
-  table(
-    ['Capacity', 'The limit on', 'Remedy'],
-    Object.entries(CAPACITIES).map(([name, { subject, remedy }]) => [
-      code(name),
-      subject,
-      toSentence(remedy),
-    ]),
-  );
+/** Renders one line for all capacities with the same remedy. */
+function renderCapacities(): string {
+  const byRemedy = Map.groupBy(Object.entries(CAPACITIES), ([, { remedy }]) => remedy);
+  const lines = [...byRemedy].map(([remedy, capacities]) => {
+    const names = capacities.map(([name]) => code(name));
+    return `- ${names.join(', ')}: ${toSentence(remedy)}`;
+  });
+  return lines.join('\n');
+}
 
-const renderGauges = (): string =>
-  table(
-    ['Metric', 'Labels', 'Description'],
-    GAUGES.map(({ name, help, labelNames = [] }) => [
-      code(`rumeur_${name}`),
-      labelNames.map(code).join(', '),
-      escapeProse(help),
-    ]),
-  );
+interface Metric {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames?: readonly string[];
+}
 
-const renderCounters = (): string =>
-  table(
-    ['Metric', 'Description'],
-    COUNTERS.filter(({ labelNames }) => !labelNames).map(({ name, help }) => [
-      code(`rumeur_${name}`),
-      escapeProse(help),
-    ]),
-  );
+function renderMetric({ name, help, labelNames }: Metric): string {
+  const labels = labelNames ? `{${labelNames.join(',')}}` : '';
+  return `- ${code(`rumeur_${name}${labels}`)}: ${escapeProse(help)}`;
+}
+
+const renderMetrics = (): string => [...GAUGES, ...COUNTERS].map(renderMetric).join('\n');
 
 /** Maps the `resource` of an operation to a description of the data for which the caller needs permission. */
 const SCOPES: Readonly<Record<Resource, string>> = {
@@ -148,6 +156,6 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   'reference/http': OPERATION_SECTIONS,
   'reference/errors': { codes: renderErrors },
   'reference/limits': { capacities: renderCapacities },
-  'reference/status': { gauges: renderGauges, counters: renderCounters },
+  'reference/status': { metrics: renderMetrics },
   'reference/permissions': { operations: renderPermissions },
 };

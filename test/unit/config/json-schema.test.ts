@@ -47,15 +47,14 @@ describe('the config reference', () => {
 
   test('every field has a description, and docs/reference/config.md lists the field with its default', async () => {
     const page = await readDoc('reference/config.md');
-    const rows = page.split('\n').filter((line) => line.startsWith('| `'));
+    const lines = page.split('\n').filter((line) => line.startsWith('- `'));
     for (const [path, field] of fields(buildJsonSchema())) {
-      const row = rows.find((line) => line.startsWith(`| \`${path}\` |`));
+      const line = lines.find((text) => text.slice(0, text.indexOf(': ')).includes(`\`${path}\``));
       expect({ path, description: field.description }).toEqual({ path, description: expect.any(String) });
-      expect({ path, row }).toEqual({ path, row: expect.any(String) });
+      expect({ path, line }).toEqual({ path, line: expect.any(String) });
       const isSection = field.properties !== undefined || path === 'buckets';
       if (!isSection && field.default !== undefined) {
-        const shown = JSON.stringify(field.default).replaceAll(',', ', ');
-        expect(row).toContain(`| \`${shown}\` |`);
+        expect(line).toContain(`\`${path}\` = \`${JSON.stringify(field.default)}\``);
       }
     }
   });
