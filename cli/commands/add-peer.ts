@@ -12,9 +12,8 @@ import { isId } from '../../src/model/base/ids.ts';
 export const command: CommandModule = {
   usage: {
     arguments: [['<url>', 'a URL, host:port, or the port of a peer on the same machine']],
-    details: `Prints OK when the link is up. Otherwise prints the cause and the fix. Exits with 4 if the link was
-      refused, but with 0 if nothing answers, because that peer may start later. In every case, the peer keeps trying and remembers the address across restarts. Also
-      undoes an earlier removePeer. For that, it accepts the id of the removed peer too.`,
+    details: `Prints OK, or the cause and the fix. Exits with 4 if the link was refused, but with 0 if nothing
+      answers. The peer keeps trying in both cases. Also undoes removePeer, and then accepts an id too.`,
     examples: ['config1 addPeer localhost:3004', 'config1 addPeer http://10.0.0.7:3001'],
   },
 

@@ -19,11 +19,10 @@ export const command: CommandModule = {
     choices: { '<action>': ['create', 'verify', 'list'] },
     details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
-      the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its
-      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup. Both exit with 4
-      if the backup lacks a bucket or a shard; create still stores it. list shows the
-      backups in a directory or under an S3 prefix, oldest first, and needs no peer. S3 needs the package
-      @aws-sdk/client-s3, and uses the standard AWS credentials, AWS_REGION and AWS_ENDPOINT_URL.`,
+      the grant "admin *:*". A failed backup replaces no file. verify checks all checksums of a backup, or of
+      the newest in a directory. Both exit with 4 if the backup lacks a bucket or a shard; create still stores
+      it. Only create needs a peer. S3 needs the package @aws-sdk/client-s3, and uses the standard AWS
+      credentials, AWS_REGION and AWS_ENDPOINT_URL.`,
     examples: [
       'config1 backup create backups/',
       'config1 backup create before-upgrade.backup --with-keys',

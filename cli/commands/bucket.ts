@@ -62,10 +62,10 @@ export const command: CommandModule = {
       ],
     ],
     choices: { '<action>': ['create', 'show', 'update', 'delete'], '--policy': POLICIES },
-    details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are
-      permanent. update replaces the list of selectors, and the data then moves in the background. show lists
-      the holders and the problems of a bucket. delete alone prints what would be lost, changes nothing and
-      exits with code 4. Warnings go to stderr.`,
+    details: `Changes apply to the whole cluster. The policy and the number of shards are permanent. update
+      replaces the list of selectors, and the data then moves in the background. show lists the holders and
+      the problems of a bucket. delete alone prints what would be lost, changes nothing and exits with code 4.
+      Warnings go to stderr.`,
     examples: [
       'config1 bucket create visits --policy counter',
       'config1 bucket create orders-lyon --on shop=lyon --on role=hq',

@@ -5,9 +5,7 @@ import { formatKeyCount, formatTable } from '../format/table.ts';
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    details: `Lists the buckets of the peer's config and those created with bucket create. The policy
-      determines how concurrent writes to a key are resolved.
-      For a set bucket, the count is the number of members.`,
+    details: `Prints each policy and number of keys. A set bucket counts its members.`,
     examples: ['config1 buckets', 'config1 buckets --json'],
   },
 

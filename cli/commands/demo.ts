@@ -42,14 +42,11 @@ export const command: CommandModule = {
       ['--config <config>', 'run the peer of this config instead of a scenario; may be repeated', 'repeated'],
     ],
     choices: { '--scenario': [...ACCEPTED.keys()] },
-    details: `Runs each peer in its own process. Ctrl-C stops them all. The playground has a bucket of each
-      policy, and prints the address of the console. Use the console or the fault command to cut, slow and
-      heal links, and to stop and start peers. Up to five peers form a full mesh; in a larger playground each
-      peer has three or four links, and only the first three have the leader bucket.
-      The playground rejects peers of other clusters. The recovery scenario runs unattended:
-      it imports real data, kills one peer, adds another, restarts the killed one, and checks that all four
-      converge. The leader scenario runs three nodes with a leader bucket, which you stop and start from the
-      keyboard. The operations scenario is a playground that also has a sharded bucket, backups and a connector.`,
+    details: `Runs each peer in its own process, until Ctrl-C. The playground has a bucket of each policy, and
+      takes faults from the console or the fault command. With more than five peers, each has three or four
+      links, and only the first three have the leader bucket. "operations" adds a sharded bucket, backups and
+      a connector. "recovery" imports real data, kills, adds and restarts peers, and checks that all converge.
+      "leader" runs three voters, which you stop and start from the keyboard.`,
     examples: [
       'demo',
       'demo 8',

@@ -11,12 +11,9 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
-      certificates, versions, voters, replication, backups and connectors. Each problem has a code and a fix.
-      If calls are slow, it names a blocked event loop, a slow disk, a slow link or a throttled token.
-      It also says for which holders a write waits, and why it leaves out the others.
-      If the peer is stopped, checks its config, port, data directory and configured peers. A check that cannot
-      run is reported as skipped. A problem of many peers is printed once, with their names.
-      Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
+      certificates, versions, voters, replication, backups and connectors. Names the cause of slow calls, and
+      the holders for which a write waits. For a stopped peer, checks its config, port, data directory and
+      peers. Exits with code 4 after an error or a warning.`,
     examples: ['config1 doctor', '--url localhost:3001 doctor --json'],
   },
 

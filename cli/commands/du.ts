@@ -35,10 +35,10 @@ export const command: CommandModule = {
         `each of these characters ends a prefix (default: ${DEFAULT_GROUPING.separators})`,
       ],
     ],
-    details: `Measures all buckets of the cluster, or only the one given by --bucket. Each key counts once, however
-      many peers hold it. A size is the bytes of a key and its current values. The disk also holds metadata
-      and old writes. A nested prefix with less than 1% of the bytes is omitted. With a restricted token, the
-      sums cover the keys that it may read. If a bucket cannot be read, the command prints the others and fails.`,
+    details: `Measures all buckets of the cluster, or --bucket. Each key counts once, with its current values
+      but without metadata. A nested prefix with less than 1% of the bytes is omitted. With a restricted
+      token, the sums cover the keys that it may read. If a bucket cannot be read, the command prints the
+      others and fails.`,
     examples: [
       'config1 du',
       'config1 du user: --bucket default --top 30',

@@ -20,10 +20,10 @@ export const command: CommandModule = {
     ],
     options: [['--by <time>', 'for slow: the delay added to each message, up to 2s (default: 100ms)']],
     choices: { '<action>': [...LINK_FAULTS, ...PEER_FAULTS] },
-    details: `Name two peers to affect the link between them, one peer to affect all its links, or none to affect all
-      links. heal removes both cuts and delays. kill sends SIGKILL. kill-in-commit sends it between the two
-      phases of the next transaction that the peer coordinates across buckets. Any peer of a demo accepts this command,
-      even a partitioned one. Peers outside a demo reject it. Prints the faults that are active afterwards.`,
+    details: `Name two peers to affect the link between them, one peer to affect all its links, or none to
+      affect all links. heal removes both cuts and delays. kill sends SIGKILL. kill-in-commit sends it between
+      the two phases of the next transaction that the peer coordinates across buckets. Any peer of a demo
+      accepts this command, and prints the active faults.`,
     examples: [
       'config1 fault cut peer3',
       'config1 fault slow peer1 peer2 --by 500ms',

@@ -22,9 +22,9 @@ export const command: CommandModule = {
       ],
     ],
     details: `Use the fingerprint in security.trustedPeers of other peers, and as --fingerprint in remote
-      commands. The command reads the key from the data directory instead of trusting whichever process listens
-      on the port. It creates the key if the peer has never started. The output is not secret. Each member
-      prints a different cluster fingerprint, and all are valid. After an eviction, give clients a new one.`,
+      commands. It is not secret. The command reads the key from the data directory, and creates it if the
+      peer has never started. Each member prints a different cluster fingerprint, and all are valid. After an
+      eviction, give clients a new one.`,
     examples: [
       'config1 fingerprint',
       'config1 fingerprint --cluster',

@@ -5,10 +5,9 @@ import { printDiagnostic, printResult, formatName } from '../output.ts';
 export const command: CommandModule = {
   usage: {
     arguments: [['<name>', 'the name of the lock']],
-    details: `The next waiter gets the lock immediately, with a higher fencing token. A former holder that is
-      still running notices at its next renewal, within a third of its TTL. Until then, both holders may be active, and only
-      the fencing token protects the resource. Requires the admin grant. Exits with code 1 if the lock was not
-      held.`,
+    details: `The next waiter gets the lock immediately, with a higher fencing token. A former holder may keep
+      running until its next renewal, within a third of its TTL. Requires the admin grant. Exits with code 1
+      if the lock was not held.`,
     examples: ['leader1 forceUnlock backup'],
   },
 

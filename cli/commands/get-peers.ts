@@ -13,12 +13,10 @@ const MAX_UNCOUNTED_PEERS = 12;
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    details: `Prints each peer's address, id, name, state, round-trip time and labels, and for a member the time up to which this
-      peer has all its writes. The state is
-      connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
-      heard from it) or alive (running without a link to this peer, as behind NAT or a relay, or in a partial view). In a secure cluster, the
-      table also shows each member's fingerprint, or that the link is not encrypted.
-      The cause and the fix of each failed link follow the table.`,
+    details: `Prints each peer's address, id, name, state, round-trip time and labels, and for a member the
+      time up to which this peer has all its writes. The state is connected, connecting, suspect, down, or
+      alive (running without a link to this peer). A secure cluster adds the fingerprints. The cause and the
+      fix of each failed link follow the table.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 

@@ -5,8 +5,7 @@ export const command: CommandModule = {
   usage: {
     arguments: [['[pattern]', 'a key pattern; * matches any characters']],
     options: [TAG_FLAG, ...BULK_DELETE_OPTIONS],
-    details: `Deletes the matching values at every peer, including writes that are still replicating. Prints
-      how many values this peer had.`,
+    details: `Includes the older writes that are still replicating. Prints how many values this peer had.`,
     examples: ['config1 invalidate "user:*:page"', 'config1 invalidate --tag user:7 --bucket cache'],
   },
 

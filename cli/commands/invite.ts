@@ -30,9 +30,9 @@ export const command: CommandModule = {
       ],
     ],
     choices: { '[action]': ['list', 'revoke'] },
-    details: `Prints an invitation for the join command. It contains this peer's address and fingerprint,
-      and a secret. Treat it like a password: a peer that joins can read and write all data. Only this peer
-      knows its invitations, and a restart cancels them. Revoking one removes no member.`,
+    details: `Prints an invitation for join. Treat it like a password: a peer that joins can read and write
+      all data. Only this peer knows its invitations, and a restart cancels them. Revoking one removes no
+      member.`,
     examples: [
       'config1 invite',
       'config1 invite --uses 30 --expires 2h',

@@ -13,8 +13,8 @@ export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys with this prefix']],
     options: [TAG_FLAG, LIMIT_FLAG, CONSISTENCY],
-    details: `Prints the matching keys, one per line, in byte order. A key that contains a control character,
-      such as a line break, is printed as a JSON string. With --json, prints one JSON array.`,
+    details: `Prints one per line, as a JSON string if it has a control character. With --json, prints one
+      array.`,
     examples: ['config1 keys', 'config1 keys user: --limit 10', 'config1 ls --tag customer:7 --json'],
   },
 

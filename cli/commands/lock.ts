@@ -27,13 +27,11 @@ export const command: CommandModule = {
         'how long the lock stays held if this command dies or loses its connection (default: 10s)',
       ],
     ],
-    details: `Waits for the lock in a leader bucket, runs the program, and exits with the program's exit code.
-      Signals are forwarded. The program and its descendants are stopped before the lock can expire, with
-      SIGTERM and then SIGKILL at most 2 s later. This happens when renewal fails (exit code 4), when this
-      command is killed, and when the program exits and leaves processes behind. A request that the program
-      already sent can still arrive later. To guard against that, pass the fencing token in
-      RUMEUR_FENCING_TOKEN to the resource, and make the resource reject tokens lower than the highest it has
-      seen.`,
+    details: `Needs a leader bucket. Forwards signals, and exits with the program's exit code. The program and
+      its descendants are stopped before the lock can expire, with SIGTERM and then SIGKILL at most 2 s later.
+      This happens when renewal fails (exit code 4), when this command is killed, and when the program exits
+      and leaves processes behind. A request can still arrive late, so send RUMEUR_FENCING_TOKEN with it, and
+      make the resource reject tokens below the highest that it has seen.`,
     examples: [
       'leader1 lock backup -- ./backup.sh',
       'leader1 lock deploy --wait 5m -- ./deploy.sh',

@@ -10,7 +10,7 @@ export const command: CommandModule = {
       ['<message>', 'JSON if it parses as JSON, else a string'],
     ],
     details:
-      "Sends the message to the topic's current subscribers at all peers, and prints OK. Messages are not stored, and delivery is not confirmed.",
+      "Prints OK. The message is not stored, and its delivery is not confirmed.",
     examples: [`config1 publish orders.new '{"id": 42}'`],
   },
 

@@ -6,15 +6,10 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<peer>', 'the address, name, id or fingerprint of the other peer, as getPeers shows them']],
     options: [['--evict']],
-    details: `Closes the link, forgets the address, and prints OK. This peer refuses that peer
-      until addPeer. Other peers at the same address, such as behind one router, can still connect.
-      Tombstones are kept until every
-      member has stored them; with --evict, the cluster stops waiting for the removed peer. An eviction applies at all peers, which
-      block the id until it is added again. A new peer with a different id can still join from the same
-      address. In a secure cluster, only --evict ends a membership: all peers then reject that key.
-      A stolen key that joined before this peer can undo its eviction, so evict at your oldest peer. The command
-      warns if the key is older. Unlike decommission, --evict also removes a peer that has the last copy of a bucket or shard.
-      It then prints a warning that names the buckets and the remedy.`,
+    details: `This peer forgets the address, and refuses that id until addPeer. Other peers at the address can
+      still connect. In a secure cluster, only --evict ends a membership. A stolen key that joined before this
+      peer can undo its eviction, so evict at your oldest peer. Unlike decommission, --evict also removes the
+      last copy of a bucket or shard. The command warns in both cases.`,
     examples: ['config1 removePeer localhost:3004', 'config1 removePeer V1StGXR8_Z5jdHi6B-myT --evict'],
   },
 

@@ -28,10 +28,9 @@ export const command: CommandModule = {
       ['--origin-lost', 'confirm that the peers with the original writes will never join this cluster'],
     ],
     choices: { '--mode': MODES },
-    details: `Restores every bucket of the backup except the state of connectors,
-      unless --bucket selects one. The values become new writes, which
-      replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
-      interrupt a restore and run it again at any peer. The exit code is 4 if --mode replace could not
+    details: `Restores every bucket of the backup except the state of connectors, unless --bucket selects one.
+      The values become new writes. Nothing is written unless the whole backup is valid and fits the cluster.
+      You can interrupt a restore and run it again at any peer. The exit code is 4 if --mode replace could not
       change a key of a first-writer-wins bucket.`,
     examples: [
       'config1 restore backups/ --prefix user: --dry-run',

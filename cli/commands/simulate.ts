@@ -28,12 +28,10 @@ export const command: CommandModule = {
       ['--writers <n>', 'number of peers that write (default: all)'],
       ['--seed <n>', 'an integer; the same seed gives the same run (default: 1)'],
     ],
-    details: `Runs the real replication code in one process, in virtual time. Reports convergence time, hop
-      counts and message cost. Up to 13 peers form a full mesh, as with the default settings. With more peers,
-      or with --degree, they form a fixed random graph. In that graph, each peer's first writes cross nearly
-      every link until its broadcast tree has formed, so the cost of later writes is reported separately. Use
-      --writers to make a few peers write often. Needs no config and touches no data. Exits with code 5 if the
-      peers do not converge within 10 minutes of virtual time.`,
+    details: `Runs the real replication code, and reports convergence time, hop counts and message cost. In a
+      random graph, each peer's first writes cross nearly every link, so the cost of later writes is reported
+      separately. Touches no data. Exits with code 5 if the peers do not converge within 10 minutes of virtual
+      time.`,
     examples: [
       'simulate --peers 50 --degree 5 --loss 2 --crash 10 --partition 30s --seed 7',
       'simulate --peers 200 --writers 10 --writes 200',

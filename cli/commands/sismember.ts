@@ -9,7 +9,7 @@ export const command: CommandModule = {
       ['<member>', 'the string to look for'],
     ],
     options: [CONSISTENCY],
-    details: 'Prints true if the set has the member. Otherwise prints false, and exits with code 1.',
+    details: 'Prints true, or prints false and exits with code 1.',
     examples: ['policies sismember article travel --bucket tags'],
   },
 

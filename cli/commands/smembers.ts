@@ -6,9 +6,7 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'a key in a set bucket']],
     options: [LIMIT_FLAG, CONSISTENCY],
-    details: `Prints the members, one per line, in byte order. A member that contains a control character,
-      such as a line break, is printed as a JSON string. With --json, prints one JSON array. An empty set
-      prints nothing.`,
+    details: `Prints them in byte order, in the format of the command keys.`,
     examples: ['policies smembers article --bucket tags'],
   },
 

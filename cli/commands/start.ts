@@ -37,12 +37,10 @@ export const command: CommandModule = {
         'with --restore-from: a new name separates this rebuild from earlier ones (default: $RUMEUR_GENERATION)',
       ],
     ],
-    details: `Prints a line that starts with "ready <name> <url> <peer id>", and runs until Ctrl-C or SIGTERM. It then flushes its data
-      and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
-      variables override the config. You can omit the config if they set a port, or if the working directory
-      contains rumeur.json. --restore-from needs an empty data directory. It may stay set: a restart, or a new
-      peer that reaches the rebuilt cluster, does not load the backup again. A temporary peer hands over its
-      writes before it exits. If it cannot, it exits with code 5.`,
+    details: `Prints a line that starts with "ready <name> <url> <peer id>", and runs until Ctrl-C or SIGTERM.
+      A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* variables override the config, which you
+      can omit if they set a port or rumeur.json exists. --restore-from needs an empty data directory, and may
+      stay set afterwards. A temporary peer that cannot hand over its writes exits with code 5.`,
     examples: [
       'config1 start',
       'configs/config1.json start --json',

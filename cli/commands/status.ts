@@ -41,11 +41,9 @@ export const command: CommandModule = {
     options: [
       ['--cluster', 'query all peers; print the problems, most severe first, and a table of the peers'],
     ],
-    details: `Shows this peer, its buckets, backups, connectors and the other peers. The report includes replication lag per peer
-      and bucket, the holders for which a write waits, recent write latency and success rate, the peers that block tombstone collection, and gossip
-      statistics. Every member is listed, with the time up to
-      which this peer has all its writes. Two peers with the same bucket
-      hash hold the same values, apart from those with a TTL. --bucket limits the report to one bucket.`,
+    details: `Includes buckets, backups, connectors, members, replication lag and write latency. Two peers
+      with the same bucket hash hold the same values, apart from those with a TTL. --bucket limits the report
+      to one bucket.`,
     examples: [
       'config1 status',
       'policies status --bucket orders',

@@ -6,9 +6,8 @@ import { isBinaryText, sizeOfBytes } from '../../src/model/base/stored-value.ts'
 export const command: CommandModule = {
   usage: {
     arguments: [['<pattern>', 'a topic pattern; * matches any characters']],
-    details: `Prints "<topic> <message as JSON>" for each message published at any peer, until interrupted.
-      Messages are not stored, so earlier ones are not shown. If the output is read too slowly, messages are
-      dropped with a warning on stderr.`,
+    details: `Prints "<topic> <message as JSON>" for each new message at any peer. If the output is read too
+      slowly, messages are dropped with a warning on stderr.`,
     examples: ['config1 subscribe "orders.*"', 'config1 subscribe "*" --json'],
   },
 

@@ -9,10 +9,8 @@ export const command: CommandModule = {
   usage: {
     arguments: [['[peer]', 'the address, name or id of a peer (default: all linked peers)']],
     options: [['--store', 'check the data directory of the config instead; the peer must be stopped']],
-    details: `Also reports how many writes each peer is missing. The command changes nothing; the peers repair
-      differences automatically within seconds. Compares all buckets unless --bucket is given. With --store,
-      reads the whole data directory and reports any corruption. Exits with code 0 if it finds no difference,
-      and 4 otherwise.`,
+    details: `Compares all buckets, or --bucket, and counts the missing writes. Changes nothing: the peers
+      repair differences within seconds. Exits with code 4 for a difference, or with --store for corruption.`,
     examples: ['config1 verify', 'config1 verify localhost:3002 --json', 'config1 verify --store'],
   },
 

@@ -17,9 +17,9 @@ export const command: CommandModule = {
       ],
       ['--accept-data-loss', 'with --recover-quorum: perform the recovery'],
     ],
-    details: `A change needs a majority of both the old and the new voters, and loses no data. Three voters
-      tolerate one failure, and five tolerate two. An even number tolerates no more failures than the odd
-      number below it. --recover-quorum alone changes nothing and exits with code 4.`,
+    details: `A change needs a majority of both the old and the new voters, and loses no data. Three or four
+      voters tolerate one failure, and five tolerate two. --recover-quorum alone changes nothing and exits
+      with code 4.`,
     examples: [
       'leader1 voters',
       'leader1 voters default leader1 leader2 leader4',

@@ -22,10 +22,9 @@ export const command: CommandModule = {
       ['--synced', 'wait until the peer is ready, and in sync with all live peers (the default)'],
       ['--ready', 'wait only until the peer has caught up once since its start, as /readyz reports'],
     ],
-    details: `Waits until the peer is ready and all live peers have the writes from before the command, then prints
-      "in sync". After --timeout (10 s by default), reports what it waited for and exits with code 5. Also waits
-      for the target peer to start. Does not wait for peers that are down, but prints their number on stderr. A
-      peer that reaches none of its peers is not in sync. With discovery off, covers only linked peers.`,
+    details: `Prints "in sync" once the peer has started and all live peers have the earlier writes. After
+      --timeout, reports what it waited for and exits with code 5. A peer that reaches none of its peers is
+      not in sync. With discovery off, covers only linked peers.`,
     examples: ['config1 wait --synced', 'config1 wait --ready --timeout 60000'],
   },
 

@@ -9,13 +9,12 @@ export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys with this prefix']],
     options: [['--since <cursor>', '"start" to print the current values first, or a cursor to resume from']],
-    details: `Prints one line for each change made at any peer, until interrupted: "set <key> <value as JSON>"
-      or "delete <key>", and for sets "add <key> <member>" or "remove <key> <member>". For siblings, prints
-      the greatest value and the number of others: "set <key> <value> (+1)". If the connection is lost, warns
-      on stderr, reconnects and resumes. With --json, changes include a cursor from which another watch can
-      resume at any peer. Sometimes the peer cannot resume, for example after a restore. Then --since start
-      prints "reset" and all values again, --since <cursor> fails with CURSOR_EXPIRED, and a plain watch warns
-      and continues from now.`,
+    details: `Prints one line for each change at any peer: "set <key> <value as JSON>" or "delete <key>", and
+      for sets "add <key> <member>" or "remove <key> <member>". For siblings, prints the greatest value and
+      the number of others: "set <key> <value> (+1)". With --json, changes include a cursor for any peer.
+      Resumes after a lost connection. If it cannot, as after a restore, --since start prints "reset" and all
+      values again, --since <cursor> fails with CURSOR_EXPIRED, and a plain watch warns and continues from
+      now.`,
     examples: ['config1 watch', 'config1 watch user: --json', 'config1 watch --since start'],
   },
 

@@ -43,14 +43,13 @@ export type * from '../contract/types/buckets.ts';
  */
 export function connect(url: string, options?: ConnectOptions): Promise<ClusterDatabase>;
 /**
- * Connects to a cluster, and returns a `Database` that stays with one healthy peer and fails over to the
- * others. It waits up to `timeoutMs` for one endpoint to become reachable.
+ * Connects to a cluster. The client stays with one healthy peer, and fails over to the others.
  *
  * ```ts
  * const db = await connect({ endpoints: ['db1:3001', 'db2:3001'] });
  * ```
  *
- * Retries, order and streams follow the same rules as with one URL. See docs/guides/client.md.
+ * It follows the same rules as with one URL. See docs/guides/client.md.
  *
  * @throws the same errors as for one peer; `CLUSTER_MISMATCH` if the endpoints are in different clusters
  */

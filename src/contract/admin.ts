@@ -73,9 +73,8 @@ export interface Admin {
     options?: AbortOption & { readonly wait?: boolean | undefined },
   ): Promise<LinkOutcome | undefined>;
   /**
-   * Disconnects a remote peer and refuses its connections until you call `addPeer`. With `evict`, the peer is
-   * also evicted from the cluster: all peers refuse it, and tombstone garbage collection no
-   * longer waits for it.
+   * Disconnects a peer, and refuses it until `addPeer`. With `evict`, all peers refuse it, and tombstone
+   * collection stops waiting for it.
    * @param peer the URL, name or id of the peer to remove
    * @returns a warning if the evicted peer had the last complete copy of a bucket or shard, or if its key
    *   joined before this peer and could undo the eviction. Without a warning, it returns `null`.
@@ -128,8 +127,8 @@ export interface Admin {
    */
   setVoters(peers: Iterable<string>, options?: LeaderOption): Promise<Leadership>;
   /**
-   * Makes the peer the only voter of a bucket. Use it when a majority of the voters is permanently lost.
-   * Acknowledged writes that were stored only on the lost voters cannot be recovered.
+   * Makes the peer the only voter of a bucket whose majority is gone for good. Acknowledged writes that only
+   * those voters had are lost.
    * @throws `ARGUMENT_INVALID`, `CATCHING_UP`; `INVALID_STATE` while a majority is reachable
    */
   recoverQuorum(
@@ -148,10 +147,9 @@ export interface Admin {
     options?: AbortOption & { readonly bucket?: string | undefined; readonly timeoutMs?: number | undefined },
   ): Promise<SyncCheck>;
   /**
-   * Compares the local data with the data of connected peers, entry by entry, and returns the differences.
-   * The call is read-only, and takes a few round trips per bucket. Without `peer`, it
-   * covers whole buckets: a holder compares each shard that this peer lacks. The result is empty if
-   * no other holder is connected.
+   * Compares the data with connected peers, entry by entry, and returns the differences. It changes nothing.
+   * Without `peer`, it covers whole buckets: a holder compares each shard that this peer lacks. The result is
+   * empty if no other holder is connected.
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`; `NOT_FOUND` for an unknown peer; `PEER_UNREACHABLE` for a peer
    *   that is not connected
    */
@@ -164,10 +162,7 @@ export interface Admin {
    * @throws `DISK_FULL`, `DISK_FAILED`; `INVALID_STATE` while the peer recovers from corruption
    */
   compact(options?: AbortOption): Promise<CompactionResult>;
-  /**
-   * Collects the status of all peers. The call takes one round trip to the farthest peer. If a peer does not
-   * respond, the call takes one second.
-   */
+  /** Collects the status of all peers, in one round trip, or in one second if a peer does not respond. */
   clusterStatus(options?: AbortOption): Promise<ClusterStatus>;
   /**
    * Returns when each peer received a write, from which peer, and over how many hops. Each peer remembers at

@@ -57,9 +57,8 @@ export interface Subscription<T> extends AsyncStream<Message<T>> {
 }
 
 /**
- * A stream of items to read with `for await`. The stream ends when you exit the loop, or at the end of an
- * `await using` block. A method that returns a stream throws only if you pass it a callback. Any other error
- * rejects the first read.
+ * A stream to read with `for await`. End it by leaving the loop, with `return`, or with `await using`. A
+ * method that returns a stream throws only if you pass it a callback. Any other error rejects the first read.
  */
 export interface AsyncStream<T> extends AsyncIterableIterator<T> {
   /** Collects all items. Do not use it on an endless stream, such as a watch. */
@@ -200,9 +199,8 @@ export interface KeyValueStore extends KeyReader {
    */
   take<T = Json>(key: string, options?: BucketOption): Promise<AfterJson<T> | undefined>;
   /**
-   * Renews the TTL of a value. Without `ttlMs`, it gets the bucket's default TTL, or else none. `found` reports
-   * whether the key had a value. The renewal applies only to the version that this peer currently stores. A concurrent write,
-   * delete or invalidation at another peer overrides the renewal.
+   * Renews the TTL of a value. Without `ttlMs`, it gets the bucket's default TTL, or else none. `found`
+   * reports whether the key had a value. A concurrent write, delete or invalidation overrides the renewal.
    * @throws the errors of `set`
    */
   touch(
@@ -210,20 +208,18 @@ export interface KeyValueStore extends KeyReader {
     options?: BucketOption & VisibilityOption & Pick<WriteOptions, 'ttlMs'>,
   ): Promise<MutationResult>;
   /**
-   * Deletes all keys in a range, 1,000 per commit, and returns how many were deleted. If the call fails, some
-   * keys may already be deleted. `{ all: true }` deletes every key in the bucket. `{ dryRun: true }` counts
-   * the keys without deleting them. Like `invalidate`, it also deletes the earlier writes that this peer has
-   * not received yet, including increments, set members and siblings.
+   * Deletes all keys in a range, and returns how many. It commits 1,000 at a time, so a failure may leave
+   * some deleted. Like `invalidate`, it also deletes the earlier writes that this peer has not received yet,
+   * including increments, set members and siblings.
    * @throws `ARGUMENT_INVALID` if the range is missing or empty and `all` is not set; the errors of `delete`
    */
   clear(range: KeyRange & ClearOptions): Promise<number>;
   /**
    * Deletes all values that match a tag, a prefix or a pattern (`*` matches any characters). The bucket must
-   * have the `lww` or `leader` policy. The call deletes the versions that this peer currently stores, and
-   * also the earlier writes of other members, whenever they arrive. A later write survives.
+   * have the policy `lww`, `record` or `leader`. The call also deletes the earlier writes of other members,
+   * whenever they arrive. A later write survives.
    *
-   * A missing or empty filter, or the pattern `*`, requires `all: true`. `{ dryRun: true }` counts the values
-   * without deleting them.
+   * A missing or empty filter, or the pattern `*`, requires `all: true`.
    * @returns the number of matching values that this peer stored
    * @throws the errors of `delete`, and `LIMIT_REACHED` if a member has missed very many calls
    */
@@ -261,9 +257,8 @@ export interface KeyValueStore extends KeyReader {
    */
   explain<T = Json>(key: string, options?: ReadOptions): Promise<KeyExplanation<AfterJson<T>>>;
   /**
-   * Streams every future change to keys that start with `prefix` (default: all), until the loop exits or the
-   * database is closed. A change can be emitted before it is durable. For the time of a failover or a
-   * move, the watch reports only the latest state of each changed key.
+   * Streams every future change, possibly before it is durable. During a failover or a move, it reports only
+   * the latest state of each changed key.
    * @throws `DISK_FULL` or `DISK_FAILED` if emitted changes may have been undone (watch again, then read the
    *   current values); `WATCH_OVERFLOW` if more than 64 MiB of changes are unread (resume from
    *   `details.cursor`, if it is present); `INTERNAL` if a faulty peer sent a value that is not JSON
@@ -274,14 +269,14 @@ export interface KeyValueStore extends KeyReader {
   /** With the `since` option, `watch` behaves like `changes`. */
   watch<T = Json>(options: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
   /**
-   * Streams the change feed. The feed first delivers the current state of each key that has changed since a
-   * cursor, then an `{ upToDate: true }` item, then live changes. A reader that stores the last `cursor` can
-   * resume from it at any peer without missing anything. A slow reader loses nothing and uses bounded memory.
+   * Streams the current state of each key that has changed since a cursor, then `{ upToDate: true }`, then
+   * live changes. The last `cursor` resumes at any peer without a gap. A slow reader loses nothing and uses
+   * bounded memory.
    * @param options `since` is `now` (default), `start` to receive the current values first, or a cursor
-   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if a delete or expiry
-   *   after the cursor is not among the last 5,000 of its bucket. In that case, discard what you have
-   *   read and restart with `since: 'start'`. `details.reason` is `collected`, `behind` (the peer lacks
-   *   writes that precede the cursor, so a later attempt may succeed), `rollback` or `otherBucket`.
+   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if a delete or expiry after
+   *   the cursor is not among the last 5,000 of its bucket. Then discard what you have read, and use `since:
+   *   'start'`. `details.reason` is `collected`, `behind` (the peer lacks writes that precede the cursor, so
+   *   a later attempt may succeed), `rollback` or `otherBucket`.
    */
   changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<AfterJson<T>>>;
   /**
@@ -417,14 +412,14 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
 /**
  * A Rumeur database: an embedded `Peer`, or a remote peer through `connect` of `rumeur/client`.
  *
- * Get one from `Peer.open`, `openShared` or `connect`, share it across your program, and call `close` when you are done,
- * or declare it with `await using`.
- * End each stream that you stop reading, by leaving its loop or calling `return`. In a healthy cluster, a
- * read sees the acknowledged writes of near peers, and in a leader bucket those of all peers. A
- * remote client reads no data that is older than what it has written or read, unless those writes are lost.
+ * Share it across your program, and call `close` when you are done, or declare it with `await using`. In a
+ * healthy cluster, a read sees the acknowledged writes of near peers, and in a leader bucket those of all
+ * peers. A remote client reads no data that is older than what it has written or read, unless those writes
+ * are lost.
  *
- * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument,
- * an unknown option or a callback that it would ignore, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
+ * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument, an
+ * unknown option or a callback that it would ignore, and `CLOSED` after `close`. An aborted call fails with
+ * the reason of its `signal`.
  *
  * Only a remote client retries calls. A write that was aborted, or that failed with `OUTCOME_UNKNOWN` or
  * `QUORUM_NOT_REACHED`, may still be applied. Pass an `idempotencyKey` if a retry must not apply it twice.
@@ -471,10 +466,8 @@ export interface Database extends KeyValueStore, Admin {
     options?: BucketDefaults & { readonly schema?: StandardSchema<unknown, T> | undefined },
   ): Bucket<AfterJson<T>, BeforeJson<T>>;
   /**
-   * Returns the policy and the key count of each bucket, keyed by bucket name. For a bucket of sets, the
-   * count is the number of set members. A client sees only the buckets that its access token allows. If the
-   * token allows reading only part of a bucket, the result for that bucket omits the counts. So does
-   * the result for a bucket of which the peer cannot reach every shard.
+   * Returns the policy and the number of keys or set members of each bucket that the caller's token allows.
+   * It omits the counts if the token may read only a part, or if a shard is unreachable.
    */
   buckets(options?: AbortOption): Promise<Record<string, Pick<BucketInfo, 'policy'> & Partial<BucketInfo>>>;
   /**
@@ -501,10 +494,11 @@ export interface Database extends KeyValueStore, Admin {
    * Returns a session that sees at least what the session of `token` saw, at every peer. A call waits for
    * those writes within its deadline, and then fails with `SESSION_BEHIND`. See docs/guides/client.md.
    *
-   * The session shares the connections of this database, and is cheap enough to create for each HTTP request.
-   * You need not close it. Closing it ends only its own streams and locks.
+   * It shares this database's connections, and is cheap enough for each HTTP request. You need not close it,
+   * except to end its streams and locks.
    * @param token from `sessionToken`. Default: a session that has seen nothing
-   * @throws `SESSION_INVALID` for a token that is damaged or has another format. A token of another cluster fails on its first call.
+   * @throws `SESSION_INVALID` for a token that is damaged or has another format. A token of another cluster
+   *   fails on its first call.
    */
   session(token?: string): Database;
   /**
@@ -516,21 +510,20 @@ export interface Database extends KeyValueStore, Admin {
   /** Returns the hits and misses for each rule of the option `cache`. A `Peer` has no such cache, and returns `[]`. */
   cacheStats(): CacheStats[];
   /**
-   * Closes this handle and the sessions that it has started. It means the same for a `Peer`, a client, a handle of
-   * `openShared` and a session. Calling it twice is safe.
+   * Closes this handle and the sessions that it has started. Calling it twice is safe.
    *
-   * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It stops
-   *   waiting if none ends for 5 seconds, as with a frozen peer. Await a call that may take longer.
-   *   It first sends what the adapters hold: Socket.IO events and the counts of rate limits.
-   * - It **aborts** whatever could wait for ever. Streams and views end without an error. A request for a lock is withdrawn,
-   *   and rejects with `CLOSED`. So does every later call, including the next step of a scan, a `transaction`, a
-   *   `getOrSet` or a write with an asynchronous schema.
-   * - It **leaves to expire** the locks that it holds, because the work under them may still be running. It aborts
-   *   their signals and stops renewing them. Release a lock first if a successor must not wait for its `ttlMs`.
+   * - It **finishes** the calls that were made before it, awaited or not, each within its own time limit. It
+   *   stops waiting if none ends for 5 seconds, as with a frozen peer. Await a call that may take longer. It
+   *   first sends what the adapters hold: Socket.IO events and the counts of rate limits.
+   * - It **aborts** whatever could wait for ever. Streams and views end without an error. A request for a
+   *   lock is withdrawn, and rejects with `CLOSED`. So does every later call, including the next step of a
+   *   scan, a `transaction`, a `getOrSet` or a write with an asynchronous schema.
+   * - It **leaves to expire** the locks that it holds, because the work under them may still be running. It
+   *   aborts their signals and stops renewing them. Release a lock first if a successor must not wait for its
+   *   `ttlMs`.
    *
-   * A client then disconnects, and a `Peer` stops. That removes the ephemeral keys, and rejects any remaining call.
-   * A session leaves the connection of its parent open. The handles of `openShared` in a process share one
-   * connection, which the last of them closes.
+   * A client then disconnects, and a `Peer` stops, which removes the ephemeral keys and rejects any remaining
+   * call. A session leaves its parent's connection open.
    * @throws `QUORUM_NOT_REACHED` if a temporary `Peer` could not hand over its writes within
    *   `handoverTimeoutMs`. The peer is closed anyway, and `details.atRisk` is the number of those writes.
    *   `DISK_FAILED` after 10 more seconds, if the disk of a `Peer` hangs.

@@ -36,19 +36,13 @@ export interface Peer extends Database, PeerWaits {
   readonly id: PeerId;
   /** The name from the config. */
   readonly name: string;
-  /**
-   * The port that the peer actually listens on, which is useful if the configured port is 0. The value is 0 if
-   * the peer opens no port, and until a shared HTTP server starts listening.
-   */
+  /** The port that the peer listens on. It is 0 without one, and until a shared HTTP server listens. */
   readonly port: number;
-  /**
-   * The URL at which other peers reach this peer. It is empty if the peer opens no port, and until a shared
-   * HTTP server starts listening.
-   */
+  /** The URL at which other peers reach this peer. It is empty while `port` is 0. */
   readonly url: string;
   /**
-   * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an
-   * open snapshot slows every commit and keeps replaced values in memory. Await the writes that it must contain.
+   * Takes a snapshot of the buckets that this peer holds. While it is open, it slows every commit and keeps
+   * replaced values in memory. Await the writes that it must contain.
    * @throws `DISK_FAILED`; `LIMIT_REACHED` if 1,024 snapshots are open. Reads from a snapshot fail with
    *   `LIMIT_REACHED` once more than 64 MiB of its values have been replaced.
    */

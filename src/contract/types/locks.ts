@@ -6,10 +6,7 @@ export type { LockInfo, LockMode };
 
 /** Selects the leader bucket of a call. */
 export interface LeaderOption extends AbortOption {
-  /**
-   * The name of a leader bucket. The default is the leader bucket named `locks`, or else the leader bucket
-   * named `default`. If neither exists and there is exactly one leader bucket, that bucket is used.
-   */
+  /** The name of a leader bucket. Default: the one named `locks`, or else `default`, or else the only one. */
   readonly bucket?: string | undefined;
 }
 
@@ -38,16 +35,15 @@ export interface LockOptions extends LeaderOption {
 }
 
 /**
- * A held lock. A paused process or a delayed request can still act after the lock has passed to another
- * holder. To prevent that, send `fencingToken` with each request, and make the protected resource reject any
- * token lower than the highest it has seen.
+ * A held lock. A paused process or a delayed request can act after the lock is lost. So send `fencingToken`
+ * with each request, and make the resource reject tokens below the highest that it has seen.
  */
 export interface Lock {
   readonly name: string;
   readonly mode: LockMode;
   /**
-   * The fencing token. It is higher than that of every previous holder, even across elections and restarts.
-   * Holders of a shared lock may have the same fencing token.
+   * Higher than that of every previous holder, even across elections and restarts. Holders of a shared lock
+   * may have the same.
    */
   readonly fencingToken: number;
   /** Aborted with `LOCK_LOST` as soon as the lock may have been lost. The holder must then stop its work. */
@@ -120,9 +116,8 @@ export interface Locks {
   /** With `ifAvailable`, the result is `null` if the lock is taken. */
   acquire(name: string, options: LockOptions): Promise<AcquiredLock | null>;
   /**
-   * Releases a lock for all of its holders. The next waiter acquires the lock immediately, with a higher
-   * fencing token. A former holder notices the loss at its next renewal, within a third of its TTL. Until
-   * then, the old and the new holder may both be running.
+   * Releases a lock for all of its holders. The next waiter gets it at once, while a former holder may run
+   * until its next renewal, within a third of its TTL.
    * @returns the former holders; empty if the lock was not held
    * @throws `ARGUMENT_INVALID`, `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`; after `OUTCOME_UNKNOWN`, call `query`
    *   before trying again

@@ -63,9 +63,8 @@ export interface ConditionOption {
 /** The options of a write or a delete. */
 export interface WriteOptions extends BucketOption, CommitOptions, ConditionOption {
   /**
-   * The causal context that a read returned, for a `siblings` bucket. The write replaces the values that the
-   * read returned. Values written since then remain as siblings. Without a context, the write replaces all
-   * values that this peer has.
+   * In a `siblings` bucket, the causal context of a read. The write replaces only the values of that read.
+   * Default: all values that this peer has.
    */
   readonly context?: string | undefined;
   /**
@@ -106,8 +105,8 @@ export interface PatchOptions<Name extends string = string>
 }
 
 /**
- * The range of a counter. One peer checks it for the whole cluster, as with `ifVersion`. Outside a leader bucket,
- * each side of a partition has its own such peer, so their sum can leave the range.
+ * The range of a counter, which is checked like `ifVersion`. Outside a leader bucket, the sides of a
+ * partition can together leave it.
  */
 export interface BoundOptions {
   /**
@@ -124,10 +123,8 @@ export interface BoundOptions {
 /** The options of `incr`. */
 export interface IncrementOptions extends CommitOptions, BoundOptions {
   /**
-   * The TTL of the counter in milliseconds, or `'never'`. Default: that of the bucket, else no expiry.
-   * It applies only if this increment creates the counter.
-   * Later increments do not extend the TTL, so the counter measures a fixed time window. The first
-   * increment after the counter expires starts from zero.
+   * The TTL of the counter in milliseconds, or `'never'`. Default: that of the bucket, else no expiry. It
+   * applies only if this increment creates the counter, which thus measures a fixed window.
    */
   readonly ttlMs?: number | 'never' | undefined;
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
@@ -137,12 +134,12 @@ export interface IncrementOptions extends CommitOptions, BoundOptions {
 /** The options for retries and acknowledgements of a write. */
 export interface CommitOptions {
   /**
-   * An idempotency key of up to 255 characters. For ten minutes, a retry with the same idempotency key writes
-   * nothing and returns the original outcome, even if that outcome was a rejection or a no-op. The retry may
-   * go to any peer. Outside a leader bucket, a partition or a crash can make it run as a new write.
+   * Up to 255 characters. For ten minutes, a retry with this key at any peer writes nothing and returns the
+   * original outcome, even a rejection or a no-op. Outside a leader bucket, a partition or a crash can make
+   * it run as a new write.
    *
-   * The write fails with `ARGUMENT_INVALID` if the idempotency key was used for a different request, and with
-   * `RATE_LIMITED` if the caller has too many idempotency keys. See docs/guides/transactions.md.
+   * The write fails with `ARGUMENT_INVALID` if another request used the key, and with `RATE_LIMITED` if the
+   * caller has too many. See docs/guides/transactions.md.
    */
   readonly idempotencyKey?: string | undefined;
   /**
@@ -162,9 +159,9 @@ export interface CommitOptions {
    */
   readonly acks?: number | 'majority' | 'all' | 'visible' | `zones:${number}` | undefined;
   /**
-   * How long to wait for the acknowledgements that `acks` requires, in milliseconds. The default is 5,000. In
-   * a leader bucket, the default is the longer of 5,000 ms and four election timeouts. If set, it also limits the wait
-   * for a leader. An embedded peer also waits this long for a holder or the writes of a session.
+   * How many milliseconds to wait for `acks`. Default: 5,000, or in a leader bucket four election timeouts if
+   * that is longer. If set, it also limits the wait for a leader. An embedded peer also waits this long for a
+   * holder or the writes of a session.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -225,15 +222,9 @@ export interface KeyRange extends BucketOption {
 
 /** The options that `clear` and `invalidate` share. */
 export interface BulkDeleteOptions {
-  /**
-   * Must be true to delete every key in the bucket with a missing or empty filter. With any other filter,
-   * only the matching keys are deleted, even if this option is set. Default false.
-   */
+  /** Allows a missing or empty filter, which deletes every key in the bucket. Default false. */
   readonly all?: boolean | undefined;
-  /**
-   * If true, the call deletes nothing, and returns the number of keys that it would delete at this peer.
-   * Default false.
-   */
+  /** Only counts the keys that this peer would delete. Default false. */
   readonly dryRun?: boolean | undefined;
 }
 
@@ -262,8 +253,7 @@ export interface SetResult {
 }
 
 /**
- * The result of `delete`, of `touch`, or of one change in a batch. The result includes a version and a
- * timestamp only if something was written.
+ * The result of a delete, a renewal or a change in a batch. It has a version only if something was written.
  */
 export interface MutationResult extends Partial<SetResult> {
   /** Whether the key had a value. */
@@ -309,9 +299,8 @@ export interface SiblingValues<T = Json> {
 }
 
 /**
- * A change to one key. A change contains one of the following: the new `value`, the `deleted` flag, or the
- * `member` that was added to or removed from a set. If the key has several concurrent values, `siblings` is
- * the number of values and `value` is the latest of them.
+ * A change to one key: its new `value`, its delete, or the `member` of a set. With concurrent values,
+ * `siblings` is their number and `value` the latest.
  */
 export type PeerChange<T = Json, OfSet = IfSet<T, SetMemberChange>> = SetResult & {
   readonly bucket: string;
@@ -403,10 +392,7 @@ export interface RetainResult {
 /** An item of a change feed: a change, or a marker that the reader is up to date. */
 export type FeedItem<T = Json, OfSet = IfSet<T, SetMemberChange>> =
   | (PeerChange<T, OfSet> & { readonly upToDate?: never } & {
-      /**
-       * The position in the feed after this change. The feed delivers changes in batches, and only the last
-       * change of each batch carries a cursor. Most batches contain a single change.
-       */
+      /** The position after this change. Of changes that arrive together, only the last has one. */
       readonly cursor?: string;
       /** Replaces `cursor` while the rest of an atomic batch is still to come. It is also valid as `since`. */
       readonly partialCursor?: string;
