@@ -196,7 +196,7 @@ const gossip = section(
     durableWatermarkIntervalMs: integerField(
       10,
       HOUR_MS,
-      'How often a peer with a durable store announces which writes it has on disk, in milliseconds. A tombstone is garbage-collected once all members have announced that they have it on disk. The interval grows in proportion beyond 10 members, and is 12 times as long while no tombstone or handover waits.',
+      'How often a peer with a durable store announces which writes it has on disk, in milliseconds. The interval grows in proportion beyond 10 members, and is 12 times as long while no tombstone or handover waits.',
     ).default(5000),
     evictAfterMs: integerField(
       1000,
@@ -258,12 +258,12 @@ const limits = section(
     heapPercent: integerField(
       20,
       75,
-      'The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. Usage includes all live memory of the process. The peer logs a warning at 15 percentage points below this limit.',
+      'The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. It warns 15 percentage points earlier.',
     ).default(65),
     valueCacheBytes: integerField(
       0,
       2 ** 30,
-      'Maximum memory for recent values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache.',
+      'Maximum memory for recent values and their index. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache.',
     ).default(16_777_216),
     siblings: integerField(
       1,
@@ -273,7 +273,7 @@ const limits = section(
     idempotencyBytes: integerField(
       65_536,
       2 ** 34,
-      'Maximum total size of idempotency records, in bytes. One caller may use up to half of it. When a caller exceeds its share, its writes with new idempotency keys fail with RATE_LIMITED.',
+      'Maximum total size of idempotency records. A caller that has used half gets RATE_LIMITED for new keys.',
     ).default(134_217_728),
   },
   'Resource limits. At a limit, the peer returns an error or applies back-pressure.',

@@ -53,7 +53,7 @@ const jwtSection = section(
       .array(grantTemplate, { error: 'a list of grants' })
       .min(1, { error: 'at least one grant' })
       .describe(
-        'The grants of every JWT, such as `read,write carts:{sub}/*`. `{sub}` stands for its escaped subject.',
+        'The grants of every JWT, such as `read,write carts:{sub}/*`. Its escaped subject replaces `{sub}`.',
       ),
     tokenBytes: integerField(
       1024,

@@ -142,8 +142,8 @@ describe('docs/internals/protocol.md', () => {
   });
 
   test('has a correct list of limits', () => {
-    const lines = page.text.matchAll(/^- `([A-Z_]+)` (\d+):/gm);
-    const written = lines.map(([, name = '', value]) => [name, Number(value)] as const);
+    const matches = page.text.matchAll(/`([A-Z_]+)` (\d+)/g);
+    const written = matches.map(([, name = '', value]) => [name, Number(value)] as const);
     expect(Object.fromEntries(written)).toEqual({ ...limits, MAX_KEY_BYTES });
   });
 

@@ -33,6 +33,7 @@ function readDocstring(node: ts.Node): string {
     .replace(/^\/\*\*\s*|\s*\*\/$/g, '')
     .replace(/^ *\* ?/gm, '')
     .replace(/\{@link ([^}]+)\}/g, '`$1`')
+    .replace(/\bSee\s+docs\/(guides\/[\w#.-]+\w)\./g, '[Guide](../$1).')
     .replace(/\s*@param (\w+)/g, '\n\n`$1`:')
     .replace(
       /\s*@(throws|returns|example)/g,
@@ -139,13 +140,16 @@ function renderMembers(file: string, name: string, level = '###'): string[] {
   });
 }
 
+/** Returns the docstring of a type, unless it only says what the name of the type says. */
+function describeType(node: Declaration): string {
+  const docstring = readDocstring(node);
+  const withoutDots = docstring.replaceAll(/(?<=`\w+)\./g, '');
+  return /^(The options?|The result of `\w+`|Selects|Makes a call)\b[^.]*\.$/.test(withoutDots) ? '' : docstring;
+}
+
 function renderHead(node: ts.InterfaceDeclaration): string[] {
   const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
-  const docstring = readDocstring(node);
-  const repeatsName = /^(The options?|The result of `\w+`|Selects|Makes a call)\b[^.]*\.$/.test(
-    docstring.replaceAll(/(?<=`\w+)\./g, ''),
-  );
-  return [`### ${getName(node)}`, heritage.join(' '), repeatsName ? '' : docstring];
+  return [`### ${getName(node)}`, heritage.join(' '), describeType(node)];
 }
 
 /** Renders an object that a method returns, with its own methods. */
@@ -163,7 +167,7 @@ function renderField(member: ts.TypeElement): string {
 function renderDataType(node: Declaration): string[] {
   if (ts.isFunctionDeclaration(node) || HIDDEN_TYPES.has(getName(node))) return [];
   if (ts.isTypeAliasDeclaration(node)) {
-    const head = [`### ${getName(node)}`, readDocstring(node)];
+    const head = [`### ${getName(node)}`, describeType(node)];
     // The docstring of these types says more than their definition.
     const isLiteralUnion = ts.isUnionTypeNode(node.type) && node.type.types.every(ts.isLiteralTypeNode);
     if (ts.isConditionalTypeNode(node.type) || isLiteralUnion) return head;

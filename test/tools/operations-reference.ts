@@ -63,7 +63,7 @@ function renderOperation({ name, summary, forms, details }: DocsEntry): string {
   const event = forms.find((form) => form.name === 'event');
   const route = forms.find((form) => form.name === 'HTTP');
   const lines: string[] = [];
-  if (event) lines.push(`- ${code(event.form)} returns ${code(event.response)}`);
+  if (event) lines.push(`- ${code(`${event.form}: ${event.response}`)}`);
   if (route) lines.push(renderRoute(route, event));
   // No signature names the parameters of a route without an event.
   const shared = event ? [] : details.filter(isShared).map((detail) => code(detail.name));

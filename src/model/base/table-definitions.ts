@@ -79,7 +79,7 @@ export const CAPACITIES = {
   },
   runtime_buckets: {
     subject: 'run-time buckets and shards',
-    remedy: 'delete the buckets that are no longer needed, and give new buckets fewer shards',
+    remedy: 'delete the unused buckets, and give new buckets fewer shards',
   },
   snapshots: { subject: 'open snapshots', remedy: 'close each snapshot after reading it' },
   subscriptions: {
@@ -96,7 +96,7 @@ export const CAPACITIES = {
   },
   tokens: {
     subject: 'valid tokens',
-    remedy: 'revoke the tokens that are no longer needed',
+    remedy: 'revoke the unused tokens',
   },
   watches: {
     subject: 'watches and feeds',
