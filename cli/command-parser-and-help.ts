@@ -12,7 +12,7 @@ import { checkPath } from '../src/config/check-path.ts';
 export const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
     '--url <peer>',
-    'connect to this URL, host:port or port instead of using a config; with several (comma-separated or repeated), to the first that responds (env: RUMEUR_URL)',
+    'a URL, host:port or port to use instead of a config; of several (comma-separated or repeated), the first that responds (env: RUMEUR_URL)',
     'repeated',
   ],
   [

@@ -9,8 +9,7 @@ export const command: CommandModule = {
       ['<topic>', 'the topic name'],
       ['<message>', 'JSON if it parses as JSON, else a string'],
     ],
-    details:
-      "Prints OK. The message is not stored, and its delivery is not confirmed.",
+    details: 'Prints OK. The message is not stored, and its delivery is not confirmed.',
     examples: [`config1 publish orders.new '{"id": 42}'`],
   },
 

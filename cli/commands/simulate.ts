@@ -12,7 +12,7 @@ export const command: CommandModule = {
       ['--peers <n>', 'number of peers, 2 to 10000 (default: 10)'],
       [
         '--degree <n>',
-        'use a random graph with this many links per peer on average, 1 to 64 (default: a full mesh up to 13 peers, else 5)',
+        'the mean number of links per peer in a random graph, 1 to 64 (default: a full mesh up to 13 peers, else 5)',
       ],
       ['--loss <percent>', 'share of broadcast messages that are lost, 0 to 90 (default: 0)'],
       ['--crash <percent>', 'share of peers that crash and restart 5 s later, 0 to 100 (default: 0)'],
@@ -23,7 +23,7 @@ export const command: CommandModule = {
       ['--delay <time>', 'latency of every link, up to 2s (default: random, 1 to 40 ms)'],
       [
         '--writes <n>',
-        'number of writes, spread over 10 s, 1 to 10000; --peers multiplied by --writes must not exceed 10 million (default: 100)',
+        'writes in 10 s, 1 to 10000, and at most 10 million divided by --peers (default: 100)',
       ],
       ['--writers <n>', 'number of peers that write (default: all)'],
       ['--seed <n>', 'an integer; the same seed gives the same run (default: 1)'],

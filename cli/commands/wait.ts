@@ -19,8 +19,8 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [
-      ['--synced', 'wait until the peer is ready, and in sync with all live peers (the default)'],
-      ['--ready', 'wait only until the peer has caught up once since its start, as /readyz reports'],
+      ['--synced', 'until the peer is ready and in sync (the default)'],
+      ['--ready', 'until it has caught up once since its start'],
     ],
     details: `Prints "in sync" once the peer has started and all live peers have the earlier writes. After
       --timeout, reports what it waited for and exits with code 5. A peer that reaches none of its peers is

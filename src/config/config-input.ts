@@ -6,7 +6,7 @@ export interface ConfigInput {
   readonly $schema?: string | undefined;
   /** The name of this peer. It selects the default dataDir, so set dataDir before you change it. Default: the config file's name without .json. Without a file, peer-\<port>, or peer without a fixed port. */
   readonly name?: string | undefined;
-  /** The TCP port to listen on; 0 lets the system choose. The command line requires it. So does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port. */
+  /** The TCP port; 0 lets the system choose. The command line requires it, and so does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port. */
   readonly port?: number | undefined;
   /** The host name or IP address to listen on. If it is not a loopback address, security.mode defaults to required. Default: `"127.0.0.1"`. */
   readonly host?: string | undefined;
@@ -22,7 +22,7 @@ export interface ConfigInput {
   readonly cluster?:
     | string
     | {
-        /** The name of the cluster. Peers with different cluster names refuse to connect to each other. Default: `"rumeur"`. */
+        /** Peers with different cluster names refuse each other. Default: `"rumeur"`. */
         readonly name?: string | undefined;
         /** A file with 1 to 4 secrets, one per line. A peer that knows one of the secrets can join without an invitation. */
         readonly secretFile?: string | undefined;
@@ -31,7 +31,7 @@ export interface ConfigInput {
   /** Authentication of peers and clients. */
   readonly security?:
     | {
-        /** The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start. */
+        /** required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: a step between the two. The default is required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start. */
         readonly mode?: 'off' | 'permissive' | 'required' | undefined;
         /** Fingerprints of peers that become members without an invitation. Default: `[]`. */
         readonly trustedPeers?: readonly string[] | undefined;
@@ -48,7 +48,7 @@ export interface ConfigInput {
               readonly issuer: string;
               /** The value that the claim "aud" must have or include. */
               readonly audience: string;
-              /** The grants of every JWT, such as `read,write carts:{sub}/*`. `{sub}` stands for its escaped subject. */
+              /** The grants of every JWT, such as `read,write carts:{sub}/*`. Its escaped subject replaces `{sub}`. */
               readonly grants: readonly string[];
               /** Maximum size of a JWT. A peer with its own port accepts HTTP headers that are larger by this much. Default: `8192`. */
               readonly tokenBytes?: number | undefined;
@@ -72,9 +72,9 @@ export interface ConfigInput {
   /** The audit log of a secure peer. It is stored in the audit directory inside dataDir. */
   readonly audit?:
     | {
-        /** Which events are recorded. Each level includes the levels before it. The `administration` level includes logins and denied requests. Default: `"writes"`. */
+        /** Which events are recorded. Each level includes the earlier ones, and `administration` has logins and denied requests. Default: `"writes"`. */
         readonly level?: 'off' | 'administration' | 'writes' | 'reads' | undefined;
-        /** The number of rotated files to keep, for each kind of audit log file. A file is rotated at 16 MiB. Default: `8`. */
+        /** How many rotated files of 16 MiB to keep, of each kind. Default: `8`. */
         readonly files?: number | undefined;
       }
     | undefined;
@@ -86,9 +86,9 @@ export interface ConfigInput {
   readonly storage?: 'disk' | 'memory' | undefined;
   /** When a write is acknowledged. fsync: once it is on disk. buffered: once the operating system has it. memory: immediately. Default: fsync, or memory if storage is memory. */
   readonly durability?: 'fsync' | 'buffered' | 'memory' | undefined;
-  /** Whether this peer may disappear for good at any time, like a sidecar or a peer in an autoscaled application. Other peers never wait for it, never dial it and never make it a voter. Before it stops, it hands over its writes to a permanent member. Default: `false`. */
+  /** Whether this peer may disappear for good, as in an autoscaled application. Other peers never wait for it, dial it or make it a voter. Default: `false`. */
   readonly temporary?: boolean | undefined;
-  /** How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with QUORUM_NOT_REACHED and the number of writes at risk. Default: `20000`. */
+  /** How long a stopping temporary peer waits until a member has its writes on disk, in milliseconds. It then stops with QUORUM_NOT_REACHED. Default: `20000`. */
   readonly handoverTimeoutMs?: number | undefined;
   /** Up to 16 labels, such as { "shop": "lyon" }. The `on` selectors of a bucket choose its holders by their labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
@@ -103,19 +103,19 @@ export interface ConfigInput {
               'lww' | 'fww' | 'siblings' | 'counter' | 'set' | 'leader' | 'record' | undefined;
             /** The peers that hold the bucket: those whose labels match any of these selectors, such as "shop=lyon" or "zone=eu,role=hq". The first matching peer defines the bucket for the whole cluster. Afterwards, use `bucket update`. Default: every peer with this bucket in its config. */
             readonly on?: readonly string[] | undefined;
-            /** The number of shards over which the keys are spread. It cannot be changed later. Leader buckets and `default` cannot be sharded. Default: not sharded. */
+            /** The number of shards, which cannot change. Not for leader buckets and `default`. Default: not sharded. */
             readonly shards?: number | undefined;
             /** Sharded buckets only. The number of peers that hold each shard. Default: 2. */
             readonly replicas?: number | undefined;
             /** The TTL of the writes that name none, in milliseconds. Not for the policies fww, siblings and set. The first peer with this field sets it for the whole cluster. Afterwards, use `bucket update`. Default: no expiry. */
             readonly ttlMs?: number | undefined;
-            /** Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. With a number, the first that many permanent peers by name bootstrap the bucket, and the leader fills vacant places. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total. */
+            /** Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. A number selects the first permanent peers by name, and the leader fills vacant places. Afterwards, use the `voters` command. Default: this peer and its `peers`, if they are three or five. */
             readonly voters?: readonly (string | number)[] | number | undefined;
-            /** Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true. */
+            /** Leader buckets only. Whether a follower forwards writes, instead of rejecting them with NOT_LEADER. Default: true. */
             readonly forward?: boolean | undefined;
-            /** The option `acks` of the writes that this peer receives, unless the call or its bucket handle sets it. With 1, a write waits for no other peer. In a leader bucket, it may then be lost. Default: wait until the near holders can read the write, or for a majority of the voters. */
+            /** The default of the option `acks` at this peer. With 1, a write waits for no other peer, and a leader bucket may lose it. Default: the near holders, or a majority of the voters. */
             readonly acks?: number | string | undefined;
-            /** The option `consistency` of the calls that this peer receives, unless the call or its bucket handle sets it. With stale, the peer reads and checks conditions on its own copy. Default: linearizable in a leader bucket. */
+            /** The default of the option `consistency` at this peer. With stale, it reads and checks conditions on its own copy. Default: linearizable in a leader bucket. */
             readonly consistency?: 'linearizable' | 'stale' | undefined;
           }
         >
@@ -273,15 +273,15 @@ export interface ConfigInput {
   /** Peer discovery, replication and failure detection. */
   readonly gossip?:
     | {
-        /** Whether peers share the addresses they know and connect to them. If false, a peer links only to the peers in its config, peers added with addPeer, and peers that dial it. Default: `true`. */
+        /** Whether peers share addresses and dial them. If false, a peer dials only its `peers` and those of addPeer. Default: `true`. */
         readonly discovery?: boolean | undefined;
-        /** The maximum number of other peers with which a peer forms a full mesh. In a larger cluster, each peer links to only a few others. Default: `12`. */
+        /** The maximum number of other peers in a full mesh. In a larger cluster, each links to only a few. Default: `12`. */
         readonly fullMeshMaxPeers?: number | undefined;
-        /** The target number of links per peer in a cluster larger than fullMeshMaxPeers. A peer opens new links while it has fewer than 75% of the target, and accepts incoming links up to 150% of the target. Default: `5`. */
+        /** The target number of links per peer beyond fullMeshMaxPeers. A peer dials below 75% of it, and accepts links up to 150%. Default: `5`. */
         readonly activeViewSize?: number | undefined;
-        /** The minimum and maximum interval between anti-entropy rounds with a random neighbour, in milliseconds. The interval doubles while there is nothing to fetch. Jitter shortens each interval by up to half. Default: `[1000,15000]`. */
+        /** The minimum and maximum interval between anti-entropy rounds, in milliseconds. It doubles while there is nothing to fetch, and jitter shortens it by up to half. Default: `[1000,15000]`. */
         readonly antiEntropyMs?: readonly [number, number] | undefined;
-        /** How far ahead of the local clock another peer's clock may be, in milliseconds. Writes with timestamps further in the future are deferred. Default: `60000`. */
+        /** How far ahead of the local clock another peer's clock may be, in milliseconds. Later writes are deferred. Default: `60000`. */
         readonly maxClockDriftMs?: number | undefined;
         /** How long a link may be silent before the peer pings it, in milliseconds. Default: `5000`. */
         readonly pingMs?: number | undefined;
@@ -289,9 +289,9 @@ export interface ConfigInput {
         readonly pingTimeoutMs?: number | undefined;
         /** The initial and maximum delay before redialling an address, in milliseconds. The delay doubles after each failure, with jitter. Default: `[200,15000]`. */
         readonly dialBackoffMs?: readonly [number, number] | undefined;
-        /** How often a peer with a durable store announces which writes it has on disk, in milliseconds. A tombstone is garbage-collected once all members have announced that they have it on disk. The interval grows in proportion beyond 10 members, and is 12 times as long while no tombstone or handover waits. Default: `5000`. */
+        /** How often a peer with a durable store announces which writes it has on disk, in milliseconds. The interval grows in proportion beyond 10 members, and is 12 times as long while no tombstone or handover waits. Default: `5000`. */
         readonly durableWatermarkIntervalMs?: number | undefined;
-        /** How long tombstone garbage collection waits for a member that has stopped announcing its writes, in milliseconds. It is also the retention time, which decides when the records of departed peers and other unused records are deleted. Use the same value at all peers. Must be at least durableWatermarkIntervalMs. Default: `604800000`. */
+        /** How long tombstone garbage collection waits for a silent member, in milliseconds. It is also the retention time of departed peers and other unused records. Use the same value at all peers. Must be at least durableWatermarkIntervalMs. Default: `604800000`. */
         readonly evictAfterMs?: number | undefined;
       }
     | undefined;
@@ -304,7 +304,7 @@ export interface ConfigInput {
         readonly electionTimeoutMs?: number | undefined;
       }
     | undefined;
-  /** Resource limits. At a limit, the peer returns an error or applies back-pressure. */
+  /** Resource limits. */
   readonly limits?:
     | {
         /** Maximum value size, in bytes of JSON text. A binary value may be up to three quarters of this. Default: `1048576`. */
@@ -319,9 +319,9 @@ export interface ConfigInput {
         readonly watchesPerClient?: number | undefined;
         /** Secure peers only: maximum number of connections per IP address. Trusted proxies are exempt. Default: `256`. */
         readonly connectionsPerAddress?: number | undefined;
-        /** Secure peers only: new connections per second per IP address, with bursts of twice as many. Further connections wait. Default: `100`. */
+        /** Secure peers only: new connections per second per IP address, with bursts of twice as many. Further ones wait. Default: `100`. */
         readonly connectsPerSecond?: number | undefined;
-        /** Secure peers only: failed authentications per second per IP address, with bursts of 20 times as many. An address that exceeds the limit is throttled. Default: `5`. */
+        /** Secure peers only: failed authentications per second per IP address, with bursts of 20 times as many. Further ones are throttled. Default: `5`. */
         readonly failuresPerSecond?: number | undefined;
         /** Secure peers only: the quota shared by all clients that use the same token. */
         readonly token?:
@@ -374,13 +374,13 @@ export interface ConfigInput {
           | undefined;
         /** Maximum number of writes waiting for the disk. Further writes fail with OVERLOADED. Default: `10000`. */
         readonly pendingWrites?: number | undefined;
-        /** The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. Usage includes all live memory of the process. The peer logs a warning at 15 percentage points below this limit. Default: `65`. */
+        /** The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. It warns 15 percentage points earlier. Default: `65`. */
         readonly heapPercent?: number | undefined;
-        /** Maximum memory for recent values and their index, in bytes. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache. Default: `16777216`. */
+        /** Maximum memory for recent values and their index. An embedded peer keeps up to half of it in the JavaScript heap, as parsed values. 0 disables the cache. Default: `16777216`. */
         readonly valueCacheBytes?: number | undefined;
-        /** Maximum number of concurrent values per key in a siblings bucket. A write that would exceed it fails with LIMIT_REACHED. Default: `64`. */
+        /** Maximum number of concurrent values per key in a siblings bucket. Default: `64`. */
         readonly siblings?: number | undefined;
-        /** Maximum total size of idempotency records, in bytes. One caller may use up to half of it. When a caller exceeds its share, its writes with new idempotency keys fail with RATE_LIMITED. Default: `134217728`. */
+        /** Maximum total size of idempotency records. A caller that has used half gets RATE_LIMITED for new keys. Default: `134217728`. */
         readonly idempotencyBytes?: number | undefined;
       }
     | undefined;

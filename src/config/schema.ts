@@ -91,7 +91,7 @@ const bucket = section(
     shards: integerField(
       1,
       MAX_SHARDS,
-      'The number of shards over which the keys are spread. It cannot be changed later. Leader buckets and `default` cannot be sharded. Default: not sharded.',
+      'The number of shards, which cannot change. Not for leader buckets and `default`. Default: not sharded.',
     ).optional(),
     replicas: integerField(
       1,
@@ -113,20 +113,20 @@ const bucket = section(
       )
       .optional()
       .describe(
-        'Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. With a number, the first that many permanent peers by name bootstrap the bucket, and the leader fills vacant places. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total.',
+        'Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. A number selects the first permanent peers by name, and the leader fills vacant places. Afterwards, use the `voters` command. Default: this peer and its `peers`, if they are three or five.',
       ),
     forward: booleanField(
-      'Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true.',
+      'Leader buckets only. Whether a follower forwards writes, instead of rejecting them with NOT_LEADER. Default: true.',
     ).optional(),
     acks: z
       .union([z.int().min(1, { error: ACKS }).max(MAX_ACKS, { error: ACKS }), namedAcks], { error: ACKS })
       .optional()
       .describe(
-        'The option `acks` of the writes that this peer receives, unless the call or its bucket handle sets it. With 1, a write waits for no other peer. In a leader bucket, it may then be lost. Default: wait until the near holders can read the write, or for a majority of the voters.',
+        'The default of the option `acks` at this peer. With 1, a write waits for no other peer, and a leader bucket may lose it. Default: the near holders, or a majority of the voters.',
       ),
     consistency: enumField(
       ['linearizable', 'stale'],
-      'The option `consistency` of the calls that this peer receives, unless the call or its bucket handle sets it. With stale, the peer reads and checks conditions on its own copy. Default: linearizable in a leader bucket.',
+      'The default of the option `consistency` at this peer. With stale, it reads and checks conditions on its own copy. Default: linearizable in a leader bucket.',
     ).optional(),
   },
   'One bucket. An entry with only `acks` or `consistency` creates no bucket, and applies to the bucket that has this name.',
@@ -154,28 +154,28 @@ const labels = z
 const gossip = section(
   {
     discovery: booleanField(
-      'Whether peers share the addresses they know and connect to them. If false, a peer links only to the peers in its config, peers added with addPeer, and peers that dial it.',
+      'Whether peers share addresses and dial them. If false, a peer dials only its `peers` and those of addPeer.',
     ).default(true),
     fullMeshMaxPeers: integerField(
       1,
       1024,
-      'The maximum number of other peers with which a peer forms a full mesh. In a larger cluster, each peer links to only a few others.',
+      'The maximum number of other peers in a full mesh. In a larger cluster, each links to only a few.',
     ).default(12),
     activeViewSize: integerField(
       3,
       64,
-      'The target number of links per peer in a cluster larger than fullMeshMaxPeers. A peer opens new links while it has fewer than 75% of the target, and accepts incoming links up to 150% of the target.',
+      'The target number of links per peer beyond fullMeshMaxPeers. A peer dials below 75% of it, and accepts links up to 150%.',
     ).default(5),
     antiEntropyMs: rangeField(
       10,
       HOUR_MS,
       'milliseconds',
-      'The minimum and maximum interval between anti-entropy rounds with a random neighbour, in milliseconds. The interval doubles while there is nothing to fetch. Jitter shortens each interval by up to half.',
+      'The minimum and maximum interval between anti-entropy rounds, in milliseconds. It doubles while there is nothing to fetch, and jitter shortens it by up to half.',
     ).default([1000, 15_000]),
     maxClockDriftMs: integerField(
       1,
       DAY_MS,
-      "How far ahead of the local clock another peer's clock may be, in milliseconds. Writes with timestamps further in the future are deferred.",
+      "How far ahead of the local clock another peer's clock may be, in milliseconds. Later writes are deferred.",
     ).default(60_000),
     pingMs: integerField(
       10,
@@ -201,7 +201,7 @@ const gossip = section(
     evictAfterMs: integerField(
       1000,
       365 * DAY_MS,
-      'How long tombstone garbage collection waits for a member that has stopped announcing its writes, in milliseconds. It is also the retention time, which decides when the records of departed peers and other unused records are deleted. Use the same value at all peers. Must be at least durableWatermarkIntervalMs.',
+      'How long tombstone garbage collection waits for a silent member, in milliseconds. It is also the retention time of departed peers and other unused records. Use the same value at all peers. Must be at least durableWatermarkIntervalMs.',
     ).default(7 * DAY_MS),
   },
   'Peer discovery, replication and failure detection.',
@@ -242,12 +242,12 @@ const limits = section(
     connectsPerSecond: integerField(
       1,
       1_000_000,
-      'Secure peers only: new connections per second per IP address, with bursts of twice as many. Further connections wait.',
+      'Secure peers only: new connections per second per IP address, with bursts of twice as many. Further ones wait.',
     ).default(100),
     failuresPerSecond: integerField(
       1,
       1_000_000,
-      'Secure peers only: failed authentications per second per IP address, with bursts of 20 times as many. An address that exceeds the limit is throttled.',
+      'Secure peers only: failed authentications per second per IP address, with bursts of 20 times as many. Further ones are throttled.',
     ).default(5),
     ...callerLimits,
     pendingWrites: integerField(
@@ -268,7 +268,7 @@ const limits = section(
     siblings: integerField(
       1,
       1000,
-      'Maximum number of concurrent values per key in a siblings bucket. A write that would exceed it fails with LIMIT_REACHED.',
+      'Maximum number of concurrent values per key in a siblings bucket.',
     ).default(64),
     idempotencyBytes: integerField(
       65_536,
@@ -276,7 +276,7 @@ const limits = section(
       'Maximum total size of idempotency records. A caller that has used half gets RATE_LIMITED for new keys.',
     ).default(134_217_728),
   },
-  'Resource limits. At a limit, the peer returns an error or applies back-pressure.',
+  'Resource limits.',
 );
 
 /** Matches a scheme other than `s3://`. A single letter before the colon is a Windows drive. */
@@ -342,7 +342,7 @@ export const configSchema = z
       port: integerField(
         0,
         MAX_PORT,
-        'The TCP port to listen on; 0 lets the system choose. The command line requires it. So does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port.',
+        'The TCP port; 0 lets the system choose. The command line requires it, and so does the library if host or advertise is set, or a permanent peer on disk has peers. Otherwise a peer without a port listens only if it has a security setting, on a free port.',
       ),
       host: host
         .default('127.0.0.1')
@@ -383,12 +383,12 @@ export const configSchema = z
         'When a write is acknowledged. fsync: once it is on disk. buffered: once the operating system has it. memory: immediately. Default: fsync, or memory if storage is memory.',
       ).optional(),
       temporary: booleanField(
-        'Whether this peer may disappear for good at any time, like a sidecar or a peer in an autoscaled application. Other peers never wait for it, never dial it and never make it a voter. Before it stops, it hands over its writes to a permanent member.',
+        'Whether this peer may disappear for good, as in an autoscaled application. Other peers never wait for it, dial it or make it a voter.',
       ).default(false),
       handoverTimeoutMs: integerField(
         0,
         HOUR_MS,
-        'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with QUORUM_NOT_REACHED and the number of writes at risk.',
+        'How long a stopping temporary peer waits until a member has its writes on disk, in milliseconds. It then stops with QUORUM_NOT_REACHED.',
       ).default(20_000),
       labels: labels.optional(),
       buckets: buckets.default({ default: { policy: 'lww' } }),

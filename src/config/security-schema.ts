@@ -69,13 +69,9 @@ const auditFields = {
     {
       level: enumField(
         ['off', 'administration', 'writes', 'reads'],
-        'Which events are recorded. Each level includes the levels before it. The `administration` level includes logins and denied requests.',
+        'Which events are recorded. Each level includes the earlier ones, and `administration` has logins and denied requests.',
       ).default('writes'),
-      files: integerField(
-        1,
-        1000,
-        'The number of rotated files to keep, for each kind of audit log file. A file is rotated at 16 MiB.',
-      ).default(8),
+      files: integerField(1, 1000, 'How many rotated files of 16 MiB to keep, of each kind.').default(8),
     },
     'The audit log of a secure peer. It is stored in the audit directory inside dataDir.',
   ).prefault({}),
@@ -161,11 +157,7 @@ export const callerLimits = {
 };
 
 const NAME = '1 to 64 characters, none of them a control character';
-const name = stringField(
-  /^[^\p{Cc}]{1,64}$/u,
-  NAME,
-  'The name of the cluster. Peers with different cluster names refuse to connect to each other.',
-);
+const name = stringField(/^[^\p{Cc}]{1,64}$/u, NAME, 'Peers with different cluster names refuse each other.');
 
 const RANGE = 'an IP address, or a range such as "10.0.0.0/8"';
 
@@ -205,7 +197,7 @@ export const securityFields = {
     {
       mode: enumField(
         SECURITY_MODES,
-        'The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start.',
+        'required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: a step between the two. The default is required on a shared HTTP server, if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine. A peer that was secure then refuses to start.',
       ).optional(),
       trustedPeers: z
         .array(

@@ -23,12 +23,12 @@ import type { TokenOptions } from './types/tokens.ts';
  * tokens fail with `INVALID_STATE` if security is off at that peer.
  */
 export interface Admin {
-  /** Returns the state of the peer, and the replication lag between the peer and each of its neighbours. */
+  /** Returns the state of the peer, and its replication lag to each neighbour. */
   status(options?: AbortOption): Promise<Status>;
   /**
-   * Creates a bucket in the whole cluster, and resolves when it is usable through the peer. Other peers learn
-   * of it by gossip. If two peers create one name concurrently, the name fails with `BUCKET_CONFLICT` until
-   * you delete one of the definitions. Check the `warnings` of the result.
+   * Creates a bucket in the whole cluster, and resolves when it is usable through the peer. A name that two
+   * peers create concurrently fails with `BUCKET_CONFLICT`, until you delete one definition. Check the
+   * `warnings` of the result.
    * @param name 1 to 64 characters from `a-z 0-9 _ -`
    * @throws `EXISTS`, `ARGUMENT_INVALID`; `TIMEOUT` if the bucket was created but is not usable yet
    */
@@ -61,7 +61,7 @@ export interface Admin {
    * @throws the errors of `changes`; `LIMIT_REACHED` if the bucket has 64 other consumers
    */
   retainChanges(consumer: string, options?: RetainOptions): Promise<RetainResult>;
-  /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */
+  /** Lists the other known peers, connected or not, sorted by URL. */
   getPeers(options?: AbortOption): Promise<PeerInfo[]>;
   /**
    * Connects to another peer, and reconnects to it after a restart. With `wait`, it waits at most 6 s for the
@@ -155,10 +155,10 @@ export interface Admin {
    */
   verify(options?: VerifyOptions & AbortOption): Promise<BucketComparison[]>;
   /**
-   * Removes from the files of the peer every value that was deleted, replaced or expired before the call, and
-   * deletes its folder `damaged`. The peer keeps serving. Call it at each peer: a client calls its first endpoint.
-   * `kept` lists what must stay, such as a deleted key of which an offline member has not heard. The call waits for
-   * the backups that this peer is taking, and changes no backup.
+   * Removes the deleted, replaced and expired values from the files of the peer, and deletes its folder
+   * `damaged`. Call it at each peer: a client calls its first endpoint. `kept` lists what must stay, such as
+   * a deleted key of which an offline member has not heard. The call waits for running backups, and changes
+   * none.
    * @throws `DISK_FULL`, `DISK_FAILED`; `INVALID_STATE` while the peer recovers from corruption
    */
   compact(options?: AbortOption): Promise<CompactionResult>;

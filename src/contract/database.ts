@@ -77,11 +77,10 @@ export interface AsyncStream<T> extends AsyncIterableIterator<T> {
  */
 export interface KeyReader {
   /**
-   * Returns the value of a key, or `undefined` if the key does not exist. If the key has concurrent values
-   * (siblings), returns the value with the latest timestamp. A counter is returned as its sum, and a set as
-   * an array of its members. A binary value is a `Buffer` in Node.js, and a `Uint8Array` in a browser.
-   * @throws `KEY_INVALID`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
-   *   large set, `TOO_LARGE` (use `smembers`) or `OVERLOADED`
+   * Returns the value of a key, or `undefined`. Of siblings it returns the latest, of a counter the sum, and
+   * of a set an array. A binary value is a `Buffer` in Node.js, and a `Uint8Array` in a browser.
+   * @throws `KEY_INVALID`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a large set, `TOO_LARGE` (use
+   *   `smembers`) or `OVERLOADED`
    */
   get<T = Json>(key: string, options?: ReadOptions): Promise<AfterJson<T> | undefined>;
   /**
@@ -125,12 +124,11 @@ export interface KeyReader {
  */
 export interface KeyValueStore extends KeyReader {
   /**
-   * Writes a value: JSON or a `Uint8Array`. Resolves when the write meets the peer's `durability` setting. A
-   * disk error does not undo the write, because other peers may already have it. After such an error, write
-   * the value again.
-   * @throws the errors of `get`, and `VALUE_INVALID`, `TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`,
-   *   `DISK_FULL`; `PRECONDITION_FAILED` if `ifVersion` does not match; `EXISTS` in a first-write-wins
-   *   bucket; `UNSUPPORTED_BY_POLICY` in a bucket of counters or sets; `NOT_LEADER` (nothing was written);
+   * Writes a value: JSON or a `Uint8Array`. Resolves when the write meets the peer's `durability` setting.
+   * After a disk error, write the value again, because other peers may or may not have it.
+   * @throws the errors of `get`, and `VALUE_INVALID`, `TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`;
+   *   `PRECONDITION_FAILED` if `ifVersion` does not match; `EXISTS` in a first-write-wins bucket;
+   *   `UNSUPPORTED_BY_POLICY` in a bucket of counters or sets; `NOT_LEADER` (nothing was written);
    *   `OUTCOME_UNKNOWN` (the write may be applied: retry with the same `idempotencyKey`)
    */
   set<T>(key: string, value: T & AsValue<T>, options?: SetOptions): Promise<SetResult>;
@@ -192,10 +190,11 @@ export interface KeyValueStore extends KeyReader {
    */
   delete(key: string, options?: Omit<WriteOptions, 'ttlMs' | 'tags'>): Promise<MutationResult>;
   /**
-   * Returns the value of a key and deletes it, like `GETDEL` in Redis. Among concurrent callers at all peers, at
-   * most one gets the value, and the others get `undefined`. The bucket must have the policy `leader`.
+   * Returns the value of a key and deletes it. Of concurrent callers at all peers, at most one gets it. The
+   * bucket must have the policy `leader`.
    * @throws `UNSUPPORTED_BY_POLICY`; `OUTCOME_UNKNOWN` if the value may be deleted although no caller got it;
-   *   `PRECONDITION_FAILED` if the key has changed during each of 100 attempts; the errors of `get` and `delete`
+   *   `PRECONDITION_FAILED` if the key has changed during each of 100 attempts; the errors of `get` and
+   *   `delete`
    */
   take<T = Json>(key: string, options?: BucketOption): Promise<AfterJson<T> | undefined>;
   /**
@@ -225,8 +224,7 @@ export interface KeyValueStore extends KeyReader {
    */
   invalidate(filter: BucketOption & InvalidateFilter & BulkDeleteOptions & VisibilityOption): Promise<number>;
   /**
-   * Returns all concurrent values of a key in a bucket with the policy `siblings`, and their causal context.
-   * Pass the context to `set` to replace exactly these values.
+   * Returns all concurrent values of a key in a `siblings` bucket, and their causal context.
    * @throws the errors of `get`, and `UNSUPPORTED_BY_POLICY`
    */
   siblings<T = Json>(key: string, options?: BucketOption): Promise<SiblingValues<AfterJson<T>>>;
@@ -307,11 +305,10 @@ export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'buck
 /**
  * One bucket with typed values. It has the methods of {@link KeyValueStore}, without the `bucket` option.
  *
- * If the bucket has a schema, writes store the schema's output. Reads are validated too, because other
- * programs may have written the value. An invalid value fails the call, or ends the stream, with
- * `VALUE_INVALID`. A write also fails with that code if the schema rejects its own output after a JSON round
- * trip, as `z.date()` does. `incr`, `sadd` and `srem` fail with `ARGUMENT_INVALID`, because the schema cannot
- * check a value that the peer computes. `patch` reads the object first, validates the whole result, and starts
+ * With a schema, writes store its output, and reads are validated too. An invalid value fails the call or the
+ * stream with `VALUE_INVALID`. So does a write if the schema rejects its own output after a JSON round trip,
+ * as `z.date()` does. `incr`, `sadd` and `srem` fail with `ARGUMENT_INVALID`, because the schema cannot check
+ * a value that the peer computes. `patch` reads the object first, validates the whole result, and starts
  * again if the object changes meanwhile.
  *
  * `T` is the type that reads return, and `Input` is the type that writes accept.
@@ -418,8 +415,7 @@ export interface Bucket<T = Json, Input = BeforeJson<T>> {
  * are lost.
  *
  * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument, an
- * unknown option or a callback that it would ignore, and `CLOSED` after `close`. An aborted call fails with
- * the reason of its `signal`.
+ * unknown option or an unexpected callback, and `CLOSED` after `close`.
  *
  * Only a remote client retries calls. A write that was aborted, or that failed with `OUTCOME_UNKNOWN` or
  * `QUORUM_NOT_REACHED`, may still be applied. Pass an `idempotencyKey` if a retry must not apply it twice.
@@ -446,9 +442,9 @@ export interface Database extends KeyValueStore, Admin {
    */
   transaction<T>(callback: (tx: Transaction) => T | PromiseLike<T>, options?: TransactionOptions): Promise<T>;
   /**
-   * Returns a bucket whose values are typed and validated by a Standard Schema, such as a Zod or Valibot
-   * schema. If the bucket does not exist, its methods fail with `BUCKET_UNKNOWN`. With or without a schema,
-   * the options `acks` and `consistency` are defaults for the calls of this handle.
+   * Returns a handle whose values a Standard Schema validates, such as one of Zod or Valibot. Even without
+   * one, `acks` and `consistency` are defaults for its calls. They fail with `BUCKET_UNKNOWN` if the bucket
+   * does not exist.
    * @throws `ARGUMENT_INVALID`
    */
   bucket<S extends StandardSchema>(
@@ -484,10 +480,10 @@ export interface Database extends KeyValueStore, Admin {
    */
   subscribe<T = Json>(pattern: string, options?: StreamOptions): Subscription<AfterJson<T>>;
   /**
-   * Returns a token for the writes of the last ten minutes that this session has made or read. The token is
-   * opaque, safe in a cookie or a header, and shorter than 2 KB. If it lacks room, it omits the oldest reads, and
-   * then the oldest writes with one warning. A `Peer` is not a session: its token names the recent writes that
-   * the peer has now, which excludes the writes that it has forwarded to other holders.
+   * Returns a token for the writes of the last ten minutes that this session has made or read. It is opaque,
+   * safe in a cookie or a header, and shorter than 2 KB. If it lacks room, it omits the oldest reads, and
+   * then the oldest writes with one warning. The token of a `Peer` names the recent writes that it holds, and
+   * none that it has forwarded.
    */
   sessionToken(): string;
   /**

@@ -39,15 +39,13 @@ export const OPTIONS = {
   siblings: flagOption('return all concurrent values instead of only the latest'),
   conflicts: flagOption('only keys that have several concurrent values; other keys are not scanned'),
   maxValueBytes: integerOption(
-    'omit values larger than this many bytes, and report their size in `omitted`. If a set is omitted, its row describes only the first members of the set',
+    'omit larger values, and report their size in `omitted`. For a set, that covers only its first members',
     1,
     MAX_PAGE_BYTES,
   ),
-  context: textOption(
-    'the causal context from a read with `siblings`; the write replaces only the values that this read returned',
-  ),
+  context: textOption('from a read with `siblings`; the write replaces only the values of that read'),
   ifVersion: defineOption(
-    'write only if the key has this version. Use null to require that the key is absent, or `*` to require that it exists. One peer checks the condition for the whole cluster. Outside a leader bucket, each side of a partition has its own such peer',
+    'write only if the key has this version; null requires that it is absent, and `*` that it exists. One peer checks this for the cluster, or outside a leader bucket for its side of a partition',
     () => z.string().nullable(),
   ),
   lease: defineOption(
@@ -88,13 +86,14 @@ export const OPTIONS = {
     'where to start: `now`, `start` to get the current values first, or a cursor from any peer',
     'start',
   ),
-  purpose: defineOption(
-    'internal: marks a call from a cache or a view of the library. A feed refuses a policy that a cache or a view does not support, and reports when it waits for a holder. A cache gets changes with only a key, and its reads get `isBehind` instead of `CATCHING_UP`',
-    () => z.enum(['cache', 'view']),
+  // A feed then refuses a policy that a cache or a view does not support, and reports when it waits for a holder.
+  // A cache gets changes with only a key, and its reads get `isBehind` instead of `CATCHING_UP`.
+  purpose: defineOption('internal: marks a call from a cache or a view of the library', () =>
+    z.enum(['cache', 'view']),
   ),
   timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_TIMER_MS),
   idempotencyKey: defineOption(
-    'an idempotency key. For ten minutes, a retry with the same key returns the original outcome, even if that was a rejection. The retry may go to any peer. Outside a leader bucket, a partition or a crash can make it run as a new write',
+    'for ten minutes, a retry with the same key at any peer returns the original outcome, even a rejection. Outside a leader bucket, a partition or a crash can make it run as a new write',
     () => boundedString(MAX_TEXT_LENGTH),
   ),
   acks: defineOption(
@@ -118,9 +117,7 @@ export const OPTIONS = {
   all: flagOption('confirms that a missing or empty filter should select every key of the bucket', {
     destructive: true,
   }),
-  dryRun: flagOption(
-    'returns the number of keys that the call would delete at this peer, and deletes nothing',
-  ),
+  dryRun: flagOption('only counts the keys that this peer would delete'),
 };
 
 /** The option `consistency` of a write that may have a condition. */

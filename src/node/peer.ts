@@ -48,16 +48,14 @@ export interface Peer extends Database, PeerWaits {
    */
   snapshot(options?: AbortOption): Promise<Snapshot>;
   /**
-   * Yields the bytes of a backup of all buckets, as `backup create` writes them. The first read catches up
-   * with the other peers and takes the snapshot. Finish or end the iteration, because the peer keeps the log
-   * files of the snapshot until then.
+   * Yields the bytes of a backup of all buckets. The first read catches up and takes the snapshot, whose log
+   * files stay until the iteration ends.
    *
    * ```ts
    * await pipeline(peer.backup(), createWriteStream('today.backup'));
    * ```
    * @throws `CATCHING_UP` if the peer cannot catch up; `BUCKET_UNAVAILABLE` (see `allowInconsistent`);
-   *   `DISK_FAILED`; `INVALID_STATE` for `withKeys`
-   *   with security off
+   *   `DISK_FAILED`; `INVALID_STATE` for `withKeys` with security off
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>;
 }

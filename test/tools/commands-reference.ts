@@ -19,9 +19,15 @@ for (const [name, { load }] of listCommands()) {
   usages.set(name, command.usage);
 }
 
+/** Matches the list of policies in the help of `bucket`, which the reference of the config has too. */
+const POLICY_LIST = /(\n- .*)+/;
+
 /** Turns the options in a help text into code, so that their dashes stay together. */
 const formatText = (text: string): string =>
-  escapeProse(text.replaceAll(/(?<![\w-])--[a-z][a-z-]*/g, (flag) => code(flag))).replaceAll('\n-', '\n  -');
+  escapeProse(text.replaceAll(/(?<![\w-])--[a-z][a-z-]*/g, (flag) => code(flag))).replace(
+    POLICY_LIST,
+    '. See [the policies](config.md#buckets)',
+  );
 
 const renderOption = ([flags, text]: Option): string =>
   `- ${code(flags)}: ${formatText(texts.describeOption(flags, text))}`;

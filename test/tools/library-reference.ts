@@ -144,7 +144,9 @@ function renderMembers(file: string, name: string, level = '###'): string[] {
 function describeType(node: Declaration): string {
   const docstring = readDocstring(node);
   const withoutDots = docstring.replaceAll(/(?<=`\w+)\./g, '');
-  return /^(The options?|The result of `\w+`|Selects|Makes a call)\b[^.]*\.$/.test(withoutDots) ? '' : docstring;
+  return /^(The options?|The result of `\w+`|Selects|Makes a call)\b[^.]*\.$/.test(withoutDots)
+    ? ''
+    : docstring;
 }
 
 function renderHead(node: ts.InterfaceDeclaration): string[] {

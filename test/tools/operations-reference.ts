@@ -17,6 +17,12 @@ const BODY_EXAMPLE = / -d '(.*)'$/;
 /** Matches the shape of an optional field, which only the shorter of two shapes shows. */
 const NESTED_SHAPE = /(?<=\?): \[\{[^}]*\}\]/g;
 
+/** The options that the reference of the library describes, with the same name and meaning. */
+const LIBRARY_OPTIONS = new Set([
+  ...['acks', 'all', 'clamp', 'consistency', 'context', 'dryRun', 'expiresAt', 'from', 'idempotencyKey'],
+  ...['ifVersion', 'max', 'min', 'prefix', 'reverse', 'since', 'tag', 'to', 'ttlMs'],
+]);
+
 const toId = ({ name, text }: Detail): string => `${name} ${text}`;
 
 /** Each parameter, with the names of the operations that take it. */
@@ -79,11 +85,14 @@ function renderOperation({ name, summary, forms, details }: DocsEntry): string {
 function renderSharedParameters(): string {
   const shared = [...parameters.values()].filter(({ detail }) => isShared(detail));
   shared.sort((a, b) => a.detail.name.localeCompare(b.detail.name, 'en') || b.users.length - a.users.length);
-  const lines = shared.map(({ detail, users }, index) => {
+  const lines = shared.flatMap(({ detail, users }, index) => {
     const isMostCommon = shared[index - 1]?.detail.name !== detail.name;
-    return renderParameter(detail, isMostCommon ? '' : ` of ${users.map(code).join(', ')}`);
+    if (!isMostCommon) return renderParameter(detail, ` of ${users.map(code).join(', ')}`);
+    return LIBRARY_OPTIONS.has(detail.name) ? [] : renderParameter(detail, '');
   });
-  return lines.join('\n');
+  const names = [...LIBRARY_OPTIONS].map(code).join(', ');
+  const intro = `These work [as in the library](library.md#options-and-results), unless they are listed below: ${names}.`;
+  return `${intro}\n\n${lines.join('\n')}`;
 }
 
 /** The renderers, keyed by the name in the marker `<!-- generated: name -->`. */

@@ -1,6 +1,7 @@
 /* Renders the generated sections of docs/reference as Markdown. */
 import { getExitCode } from '../../cli/exit-codes.ts';
 import type { Resource } from '../../src/contract/operation.ts';
+import { findTraits } from '../../src/contract/operations/operation-table.ts';
 import { ERROR_CODES } from '../../src/model/base/errors.ts';
 import { CAPACITIES } from '../../src/model/base/table-definitions.ts';
 import { COUNTERS, GAUGES } from '../../src/reporting/snapshot/metric-definitions.ts';
@@ -47,7 +48,7 @@ function renderFieldHead([path, field]: ConfigField): string {
 
 function describeField([, field]: ConfigField): string {
   const values = field.properties ? '' : ` (${describeType(field)})`;
-  return `${values}: ${escapeProse(field.description ?? '')}`;
+  return `${values}: ${escapeProse(field.description ?? '').replace(', in milliseconds', '')}`;
 }
 
 /** The fields of the three quotas differ only in their defaults, so they share their lines. */
@@ -146,6 +147,11 @@ function renderPermissions(): string {
   );
 }
 
+function renderJwtOperations(): string {
+  const allowed = OPERATIONS.filter(({ name }) => findTraits(name)?.allowsJwt);
+  return allowed.map(({ name }) => code(name)).join(', ');
+}
+
 type Renderer = (page: MarkdownPage) => string | Promise<string>;
 
 /** The renderers, keyed by page and then by the name in the marker `<!-- generated: name -->`. */
@@ -157,5 +163,5 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   'reference/errors': { codes: renderErrors },
   'reference/limits': { capacities: renderCapacities },
   'reference/status': { metrics: renderMetrics },
-  'reference/permissions': { operations: renderPermissions },
+  'reference/permissions': { operations: renderPermissions, jwt: renderJwtOperations },
 };

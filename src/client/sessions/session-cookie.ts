@@ -44,8 +44,7 @@ export interface CookieResponse {
  * });
  * ```
  *
- * The cookie is set when the response sends its headers, if the token has changed. Await your calls before
- * you send the response. The cookie keeps each write for ten minutes.
+ * The cookie is set with the headers, if the token has changed, so await your calls before you respond.
  * @throws `SESSION_INVALID` for a cookie that is damaged or has another format. The response then deletes the
  *   cookie, so the browser's next request starts a new session.
  */

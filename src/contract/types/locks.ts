@@ -20,16 +20,16 @@ export interface LockOptions extends LeaderOption {
   /** If the lock is taken, the caller receives `null` instead of waiting. */
   readonly ifAvailable?: boolean | undefined;
   /**
-   * How long to wait for the lock, in milliseconds. Default: no limit. On timeout, the request fails with
-   * `LOCKED`. If `ifAvailable` is set, the caller receives `null` instead.
+   * How many milliseconds to wait. Default: no limit. The request then fails with `LOCKED`, or returns `null`
+   * with `ifAvailable`.
    *
    * Without a leader, the request fails with `NOT_LEADER` instead, and warns if it waits for several seconds.
    * If a leader stops responding, it can fail with `OUTCOME_UNKNOWN`, up to one request timeout later.
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long the lock stays held after its holder crashes or is partitioned, in milliseconds. Default 10,000.
-   * Choose a value that is longer than a leader election takes.
+   * For how many milliseconds the lock outlasts a lost holder. Default 10,000. It should exceed a leader
+   * election.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -71,15 +71,11 @@ export interface LockState {
   readonly pending: readonly LockInfo[];
 }
 
-/**
- * Cluster-wide locks, modelled on the Web Locks API. They are stored in a leader bucket, and you can request
- * them at any peer.
- */
+/** Cluster-wide locks in a leader bucket, modelled on the Web Locks API. */
 export interface Locks {
   /**
-   * Waits for a lock, even while there is no leader, and holds it until the callback finishes. Resolves or
-   * rejects with the callback's result. Waiters get the lock in order of arrival. Losing the lock does not
-   * stop the callback: see {@link Lock}.
+   * Waits for a lock, even without a leader, holds it during the callback, and returns the callback's result.
+   * Waiters get the lock in order of arrival. Losing the lock does not stop the callback: see {@link Lock}.
    *
    * ```ts
    * await db.locks.request('backup', ({ fencingToken, signal }) => upload({ fencingToken, signal }));
@@ -103,9 +99,8 @@ export interface Locks {
     callback: (lock: Lock | null) => T | PromiseLike<T>,
   ): Promise<T>;
   /**
-   * Waits for a lock like `request`, and holds it until you call `release`. The lock is renewed in the meantime,
-   * so a missing `release` blocks the other callers. If you close the database first, the lock expires
-   * after `ttlMs`.
+   * Waits for a lock like `request`, and renews it until you call `release`. If you close the database first,
+   * the lock expires after `ttlMs`.
    *
    * ```ts
    * await using lock = await db.locks.acquire('backup');

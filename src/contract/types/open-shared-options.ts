@@ -11,8 +11,8 @@ export interface OpenSharedOptions {
   /** The time limit of each call in milliseconds, including any wait for a takeover. Default 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * Whether this process may run the peer. Default `true`. Pass `false` in a process that blocks its event loop,
-   * because a blocked owner delays the calls of all processes. Another process must then run the peer.
+   * Whether this process may run the peer. Default `true`. Pass `false` if it blocks its event loop, which
+   * would delay all processes.
    */
   readonly canOwn?: boolean | undefined;
   /** Whether a call rejects at once with `PEER_UNREACHABLE`, instead of waiting for a takeover. Default `false`. */

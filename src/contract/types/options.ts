@@ -14,9 +14,9 @@ export interface OpenOptions {
    */
   readonly clock?: () => number;
   /**
-   * Rebuilds a lost cluster from this backup: a file, a directory or `s3://bucket/prefix`. The data directory
-   * must be empty. The option may stay set: later starts, and new peers that reach the rebuilt cluster, do
-   * not load the backup again. Progress goes to the log.
+   * Rebuilds a lost cluster in an empty data directory from a backup: a file, a directory or
+   * `s3://bucket/prefix`. It may stay set, because later starts, and new peers that reach the cluster, load
+   * nothing.
    */
   readonly restoreFrom?: string | undefined;
   /**
@@ -28,10 +28,7 @@ export interface OpenOptions {
 
 /** Makes a call cancellable. */
 export interface AbortOption {
-  /**
-   * Cancels the wait. The call or stream then fails with the signal's reason, usually an `AbortError`. Work
-   * in progress is not undone, so an aborted write may still be applied.
-   */
+  /** Fails the call or stream with the signal's reason. An aborted write may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -75,9 +72,9 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
    */
   readonly ifVersion?: string | null | undefined;
   /**
-   * The TTL of the value in milliseconds, or `'never'`. Default: that of the bucket, else no expiry.
-   * Requires the policy `lww`, `record` or `leader`.
-   * Each peer expires the value independently, based on the wall-clock time that its neighbours agree on.
+   * The TTL of the value in milliseconds, or `'never'`. Default: that of the bucket, else no expiry. Requires
+   * the policy `lww`, `record` or `leader`. Each peer expires the value by the time that its neighbours agree
+   * on.
    */
   readonly ttlMs?: number | 'never' | undefined;
   /** Up to 16 tags for invalidating several values together. Requires the policy `lww`, `record` or `leader`. */
@@ -87,9 +84,8 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
 /** The options of `getOrSet`. A load uses the options of the caller that started it. */
 export interface GetOrSetOptions extends BucketOption, Pick<WriteOptions, 'ttlMs' | 'tags'> {
   /**
-   * The name of a leader bucket. The load then runs under a lock in that bucket, so one process in the
-   * cluster loads the key at a time. While there is no leader, a cache miss waits until `signal` is aborted.
-   * Default: no lock.
+   * A leader bucket for a lock, so that only one process loads the key at a time. Without a leader, a miss
+   * waits until `signal` is aborted. Default: no lock.
    */
   readonly lockBucket?: string | undefined;
 }
@@ -269,7 +265,7 @@ export interface IncrementResult {
   readonly timestamp: string;
 }
 
-/** A key and its value, with the version and timestamp of the latest write that contributes to the value. */
+/** A key and its value, with the version of its latest write. */
 export interface KeyValue<T = Json> extends SetResult {
   readonly key: string;
   readonly value: T;
@@ -288,7 +284,7 @@ export interface KeyValue<T = Json> extends SetResult {
   readonly ephemeral?: true;
 }
 
-/** The concurrent values of a key, oldest timestamp first. */
+/** The concurrent values of a key, oldest first. */
 export interface SiblingValues<T = Json> {
   readonly values: readonly (SetResult & Pick<KeyValue<T>, 'value' | 'writtenAt'>)[];
   /**

@@ -57,16 +57,16 @@ export interface AtomicOperation {
 }
 
 /**
- * The reads and writes of one run of a `transaction` callback. A read returns the run's own write, if there
- * is one, and otherwise the value that the run first read. Writes are buffered until the callback returns.
- * Range reads fail with `ARGUMENT_INVALID`. After the run, every method fails with `INVALID_STATE`.
+ * One run of a `transaction` callback. A read returns the run's own write, or else the value that it first
+ * read. Writes are buffered until the callback returns. Range reads fail with `ARGUMENT_INVALID`. After the
+ * run, every method fails with `INVALID_STATE`.
  */
 export interface Transaction {
   /** Returns the value of a key, or `undefined`. The commit checks that the key has not changed. */
   get<T = Json>(key: string, options?: TransactionKeyOptions): Promise<AfterJson<T> | undefined>;
   /** Returns whether a key has a value. The commit checks that the key has not changed. */
   has(key: string, options?: TransactionKeyOptions): Promise<boolean>;
-  /** Calls `get` for each key concurrently, and returns the values in the same order. */
+  /** Calls `get` for each key, and returns the values in order. */
   getMany<T = Json>(
     keys: Iterable<string>,
     options?: TransactionKeyOptions,

@@ -44,7 +44,7 @@ export interface LiveView<T = Json> {
   readonly ready: Promise<void>;
   /** Returns the value of a key in the current snapshot. The key includes the prefix. */
   readonly get: (key: string) => T | undefined;
-  /** Returns the same object until the entries, the status or the error change. */
+  /** Returns the same object until something in it changes. */
   readonly getSnapshot: () => ViewSnapshot<T>;
   /** Calls `listener` whenever there is a new snapshot. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;

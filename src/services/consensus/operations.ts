@@ -64,7 +64,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
         ttlMs: VALIDITY_OPTION,
         ...pickOptions('timeoutMs'),
         waitedMs: integerOption(
-          'how long the client has already waited in earlier requests for this lock, in milliseconds. The client that has waited longest gets the lock next. The leader cannot verify this value, so the order is fair only among honest clients',
+          'the milliseconds that the client has waited in earlier requests. The longest wait gets the lock next, and the leader cannot verify it',
           0,
           MAX_TTL_MS,
         ),
@@ -197,7 +197,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     options: {
       ...pickOptions('bucket'),
       acceptDataLoss: flagOption(
-        'confirms that the missing voters will never return, and that writes stored only on those voters may be lost',
+        'confirms that the missing voters will never return, and that writes may be lost',
         { destructive: true },
       ),
       dryRun: flagOption('makes the same checks and returns the same result, but changes nothing'),
