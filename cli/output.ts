@@ -4,8 +4,22 @@ import { EXIT } from './exit-codes.ts';
 
 let isStdoutFile: boolean | undefined;
 
-/** Writes to stdout, or exits if that fails. Returns whether stdout can accept more. */
-export function writeOutput(text: string | Uint8Array): boolean {
+/** The control characters that do more than lay out text. */
+const TERMINAL_CONTROL = /(?![\t\n]|\r\n)\p{Cc}/gu;
+/** The same, except for the start of a style from `colors`: bold, dim, a colour other than black, or its end. */
+// eslint-disable-next-line no-control-regex -- A style starts with ESC.
+const TERMINAL_CONTROL_EXCEPT_STYLE = /(?![\t\n]|\r\n|\u001b\[(?:1|2|22|3[1-69])m)\p{Cc}/gu;
+
+/** A pipe or a file gets the text unchanged. */
+const escapeForTerminal = (text: string, controls: RegExp): string =>
+  process.stdout.isTTY ? text.replace(controls, toUnicodeEscape) : text;
+
+/**
+ * Writes to stdout, or exits if that fails. On a terminal, text can only select a style.
+ * @returns whether stdout can accept more
+ */
+export function writeOutput(output: string | Uint8Array): boolean {
+  const text = typeof output === 'string' ? escapeForTerminal(output, TERMINAL_CONTROL_EXCEPT_STYLE) : output;
   // In a worker thread, stdout has no descriptor.
   const { fd } = process.stdout as { fd?: number };
   if (fd === undefined) return process.stdout.write(text);
@@ -28,6 +42,9 @@ export async function print(text: string | Uint8Array): Promise<void> {
   if (!hasRoom) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
+/** Prints stored text. On a terminal, it cannot even select a style. */
+export const printValue = (text: string): Promise<void> => print(escapeForTerminal(text, TERMINAL_CONTROL));
+
 /**
  * Prints `value` as one line of JSON if the command has `--json`, and otherwise prints `text`. Pass a table
  * or a report as a function, so that it is formatted only if it is printed.
@@ -41,9 +58,9 @@ export function printResult(
   return print(typeof text === 'string' ? text : text());
 }
 
-/** Writes a line to stderr. Use it for everything that is not a result. */
+/** Writes a line to stderr, with its control characters escaped. Use it for everything that is not a result. */
 export function printDiagnostic(text: string): void {
-  process.stderr.write(`${text}\n`);
+  process.stderr.write(`${escapeControlCharacters(text)}\n`);
 }
 
 /** Warns if a prefix looks like a glob pattern, which users of other stores may expect to work. */

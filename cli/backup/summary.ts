@@ -72,7 +72,7 @@ export async function printSummary(
 
 function warnAboutContent(header: BackupHeader, missing: readonly string[]): void {
   const { unreachable, unconfirmed } = header;
-  const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
+  const warn = (warning: string): void => printDiagnostic(`warning: ${warning}`);
   if (unreachable.length > 0) {
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
   }

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../src/model/base/errors.ts';
 import type { Connection } from '../../src/client/connection.ts';
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.ts';
-import { printDiagnostic, print } from '../output.ts';
+import { printDiagnostic, print, printValue } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
 import { formatValue } from '../value-text.ts';
 
@@ -31,7 +31,7 @@ export const command: CommandModule = {
     if (!found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
-    await print(`${cliSession.json ? value : formatValue(value)}\n`);
+    await printValue(`${cliSession.json ? value : formatValue(value)}\n`);
     return undefined;
   },
 };

@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { escapeControlCharacters } from '../output.ts';
 import { colors } from '../format/colors.ts';
 import { PACKAGE_ROOT } from '../target-peer.ts';
 import {
@@ -112,5 +113,5 @@ export function formatLogLine(line: string): string {
   if (typeof entry !== 'object' || entry === null) return line;
   if (!('msg' in entry) || !('level' in entry)) return line;
   const label = LEVELS[Number(entry.level)] ?? '';
-  return `${label}${String(entry.msg)}`;
+  return `${label}${escapeControlCharacters(String(entry.msg))}`;
 }

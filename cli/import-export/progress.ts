@@ -1,6 +1,7 @@
 import { SingleBar } from 'cli-progress';
 import { SECOND_MS } from '../../src/model/base/time-units.ts';
 import { formatElapsed } from '../../src/reporting/format.ts';
+import { printDiagnostic } from '../output.ts';
 
 export interface ProgressOptions {
   /** The name of the command. */
@@ -77,7 +78,8 @@ export class TransferProgress {
 
   /** Prints a line above the bar. */
   log(text: string): void {
-    process.stderr.write(this.#bar === undefined ? `${text}\n` : `${CLEAR_LINE}${text}\n`);
+    if (this.#bar !== undefined) process.stderr.write(CLEAR_LINE);
+    printDiagnostic(text);
   }
 
   get seconds(): number {

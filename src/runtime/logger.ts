@@ -14,6 +14,9 @@ export function setFixFormat(format: (fix: string) => string): void {
   formatFix = format;
 }
 
+/** A log line may contain a key. JSON escapes ESC, but not the controls from U+0080, which some terminals obey. */
+const replaceC1Controls = (line: string): string => line.replace(/[\u0080-\u009f]/g, '\uFFFD');
+
 /**
  * Creates a peer's logger. It writes to stderr, because stdout is for results. The default format is pretty
  * on a terminal, and JSON lines elsewhere.
@@ -23,7 +26,7 @@ export async function createLogger(
   config: Pick<LogConfig, 'level' | 'format'>,
 ): Promise<Logger> {
   const { isTTY } = process.stderr;
-  const options = { name, level: config.level };
+  const options = { name, level: config.level, ...(isTTY && { hooks: { streamWrite: replaceC1Controls } }) };
   const isPretty = config.format === undefined ? isTTY : config.format === 'pretty';
   if (!isPretty) return pino(options, pino.destination({ dest: STDERR_FD, sync: true }));
   const { default: pretty } = await import('pino-pretty');
@@ -35,7 +38,7 @@ export async function createLogger(
     colorize: isTTY,
     ignore: ignored.join(','),
     // As JSON, the quotes in its commands would be escaped.
-    customPrettifiers: { fix: String },
+    customPrettifiers: { fix: (fix: unknown) => String(fix).replace(/(?!\n)\p{Cc}/gu, '\uFFFD') },
   });
   return pino(options, stream);
 }
