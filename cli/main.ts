@@ -12,6 +12,7 @@ import { CliSession } from './cli-session.ts';
 import { findConfig } from './target-peer.ts';
 import { suggestCommand } from './suggest-command.ts';
 import { hasDefaultPeer } from './find-default-config.ts';
+import { findMarkedVariables } from '../src/config/variable-names.ts';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -27,8 +28,9 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 async function runCommandLine(argv: readonly string[]): Promise<number> {
-  const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
   try {
+    Object.assign(process.env, findMarkedVariables(process.env));
+    const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
     // The completion scripts pass an unfinished command line, which `parseArgv` would reject.
     if (argv[0] === 'complete' && argv[1] === '--') {
       const { printCandidates } = await import('./print-candidates.ts');

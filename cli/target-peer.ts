@@ -9,6 +9,7 @@ import type { ValueLimits } from '../src/contract/key-value-validation.ts';
 import { isSecure } from '../src/config/security-mode.ts';
 import { checkPath } from '../src/config/check-path.ts';
 import { toPeerName } from '../src/config/to-peer-name.ts';
+import { decodeText } from '../src/plumbing/decode-text.ts';
 
 /** The peer that a command talks to. */
 export interface TargetPeer {
@@ -142,9 +143,7 @@ function readListenConfig(path: string): ListenConfig | undefined {
   if (Object.keys(process.env).some((name) => OVERRIDING_VARIABLES.test(name))) return undefined;
   let config: unknown;
   try {
-    const text = readFileSync(path, 'utf8');
-    const withoutByteOrderMark = text.replace(/^\uFEFF/, '');
-    config = JSON.parse(withoutByteOrderMark);
+    config = JSON.parse(decodeText(readFileSync(path)));
   } catch {
     return undefined;
   }

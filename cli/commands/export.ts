@@ -6,7 +6,7 @@ import type { Options } from '../../src/contract/shared-options.ts';
 import { isControlBucket } from '../../src/services/restore/control-state.ts';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.ts';
 import { getSignalExitCode } from '../lock/run-with-lock.ts';
-import { formatName, printDiagnostic, print, warnIfPattern } from '../output.ts';
+import { formatName, printDiagnostic, print, printValue, warnIfPattern } from '../output.ts';
 import { catchUpWithLeader } from '../import-export/catch-up-with-leader.ts';
 import {
   type BucketSummaries,
@@ -19,14 +19,17 @@ import {
 } from '../import-export/list-buckets.ts';
 import {
   type ExportPage,
+  formatValuePages,
   OBJECT_FORMATTER,
+  type PlainValue,
   readValuePages,
   readNdjsonPages,
   type ExportSelection,
 } from '../import-export/export-pages.ts';
-import { detectFormat, FORMATS, STDIO } from '../import-export/files.ts';
+import { formatCsvPages } from '../import-export/csv-writer.ts';
+import { detectFormat, FORMATS, isTabular, STDIO } from '../import-export/files.ts';
 import { getKeyField } from '../import-export/key-field.ts';
-import { createRecordFormatter } from '../import-export/plain-records.ts';
+import { createRecordFormatter, type RecordFile } from '../import-export/plain-records.ts';
 import { TransferProgress, formatSeconds } from '../import-export/progress.ts';
 import type { LackingPeer } from '../../src/contract/schemas/status.ts';
 import { formatCompleteUpTo } from '../../src/reporting/format-completeness.ts';
@@ -37,7 +40,11 @@ export const command: CommandModule = {
     arguments: [['<file>', 'the file; - is stdout']],
     options: [
       ['--format <format>', 'csv, tsv, json or ndjson (default: from the file extension; ndjson for stdout)'],
-      ['--key <field>', 'write plain records, which have their key in this field'],
+      [
+        '--key <field>',
+        'write plain records, which have their key in this field; repeat it for a key of several',
+        'repeated',
+      ],
       ['--prefix <prefix>', 'export only keys with this prefix, for example with a restricted token'],
       CONSISTENCY,
     ],
@@ -47,7 +54,8 @@ export const command: CommandModule = {
       their policies, then one {"key":...,"value":...} per line with its bucket, expiry and tags. A trailer
       lets import detect truncation. JSON is one object that maps keys to values. With --key, the
       file has only the records, as import --key reads them. With a pattern, the extra field rumeurBucket
-      names the bucket of each. JSON files and files written with --key have no metadata, and the command
+      names the bucket of each. CSV and TSV have a column for each field of any record, a byte order mark, and an
+      apostrophe before text that a spreadsheet would compute. JSON files and files written with --key have no metadata, and the command
       warns about anything left out. An existing file is replaced only after the
       export succeeds. The peer first fetches the writes of the other peers, and the command names each one
       whose recent writes the export may lack. The export is not a snapshot: each key has the value it had when it was read.`,
@@ -90,15 +98,13 @@ export const command: CommandModule = {
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
     const warn = (text: string): void => progress.log(formatLossWarning(text));
-    const formatter = keyField
-      ? createRecordFormatter({ format, keyField, namesBuckets, warn })
-      : OBJECT_FORMATTER;
+    const recordFile = keyField && { format, keyField, namesBuckets };
     const pages = hasMetadata
       ? readNdjsonPages(client, selection)
-      : readValuePages(client, selection, formatter, warn);
+      : formatPages(readValuePages(client, selection, warn), recordFile, warn);
     let keys: number;
     try {
-      if (file === STDIO) keys = await writeAll(pages, progress, print);
+      if (file === STDIO) keys = await writeAll(pages, progress, printValue);
       else keys = await writeToFile(file, (write) => writeAll(pages, progress, write));
     } finally {
       progress.end();
@@ -117,6 +123,17 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+/** @param file `undefined` for one JSON object that maps keys to values */
+function formatPages(
+  values: AsyncIterable<readonly PlainValue[]>,
+  file: RecordFile | undefined,
+  warn: (text: string) => void,
+): AsyncIterable<ExportPage> {
+  if (!file) return formatValuePages(values, OBJECT_FORMATTER);
+  if (isTabular(file.format)) return formatCsvPages(values, file, warn);
+  return formatValuePages(values, createRecordFormatter(file));
+}
 
 /** When several buckets are exported, `consistency` applies only to the leader buckets. */
 async function prepareReads(

@@ -10,7 +10,7 @@ import {
 } from '../command.ts';
 import { mayExceedBytes } from '../bulk-load/size-bounds.ts';
 import { EXIT } from '../exit-codes.ts';
-import { escapeControlCharacters, printDiagnostic, print } from '../output.ts';
+import { printDiagnostic, print } from '../output.ts';
 import type { CliSession } from '../cli-session.ts';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.ts';
 import {
@@ -25,7 +25,6 @@ import {
   type FileFormat,
 } from '../import-export/files.ts';
 import { QUOTINGS } from '../import-export/csv-dialect.ts';
-import { detectEncoding, UTF_8 } from '../import-export/encodings.ts';
 import { CompletenessCheck } from '../import-export/completeness-check.ts';
 import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.ts';
 import { TransferProgress, formatSeconds } from '../import-export/progress.ts';
@@ -40,7 +39,8 @@ import { LastRecords } from '../import-export/last-records.ts';
 import { getMode, MODES, type Mode } from '../restore/mode.ts';
 import { countOutcome, formatOutcomes } from '../restore/summary.ts';
 import { DuplicateKeys } from '../import-export/duplicate-keys.ts';
-import { getKeyField, shorten } from '../import-export/key-field.ts';
+import { getKeyField } from '../import-export/key-field.ts';
+import { shorten } from '../import-export/text.ts';
 import { type InputOptions, readInput } from '../import-export/read-input.ts';
 import { BucketMapper } from '../import-export/bucket-mapper.ts';
 import { pluralize } from '../../src/reporting/format.ts';
@@ -52,7 +52,8 @@ export const command: CommandModule = {
       ['--format <format>', 'csv, tsv, json or ndjson (default: from the file extension; ndjson for stdin)'],
       [
         '--key <field>',
-        'store each record whole, under the value of this column or field; a.b is a nested field',
+        'store each record whole, under the value of this column or field; a.b is a nested field. Repeat it to join several with a colon',
+        'repeated',
       ],
       ['--prefix <prefix>', 'with --key: put this text before each key'],
       [
@@ -71,6 +72,7 @@ export const command: CommandModule = {
     choices: { '--format': FORMATS, '--quoting': QUOTINGS, '--mode': MODES },
     details: `With --key, the file is CSV or TSV with a header line, a JSON array of records, or one record per line.
       A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
+      Titles, empty rows, unused columns and the spaces around a field are skipped.
       Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
       to values. Each record goes to the bucket that it was exported from, unless --bucket names another.
       With --key, the field rumeurBucket names that bucket, and is not stored.
@@ -82,6 +84,7 @@ export const command: CommandModule = {
       it again. Neither mode deletes a key, and both add set members to the existing members.`,
     examples: [
       'config1 import cities.csv --key id --prefix city:',
+      'config1 import population.csv --key country --key year',
       'config1 import users.json --key email',
       'config1 import mongoexport.json --key _id',
       'config1 import films.tsv --key id --quoting none --encoding windows-1252',
@@ -111,9 +114,9 @@ export const command: CommandModule = {
     }
     const isStrict = context.options['strict'] === true;
     const isExport = format === 'ndjson' && startsWithHeader(head);
-    const encoding = detectEncoding(head, getTextOption(context, 'encoding'));
+    const encoding = getTextOption(context, 'encoding');
     // Check these first, so that a truncated or malformed file, or a wrong encoding, writes nothing.
-    const needsCheck = isStrict || isExport || format === 'json' || encoding !== UTF_8;
+    const needsCheck = isStrict || isExport || format === 'json' || encoding !== undefined;
     const input = { format, encoding, keyField, isStrict, needsCheck, mode, ...rowOptions };
     if (!needsCheck && mode === 'replace') {
       const job = await Import.open(context, { ...input, file: path, size });
@@ -153,7 +156,7 @@ function parseRowOptions(
   return { quoting, allowsShortRows };
 }
 
-interface Input extends Omit<InputOptions, 'limits' | 'warn'> {
+interface Input extends Omit<InputOptions, 'limits' | 'warn' | 'note'> {
   /** Whether a bad record, a duplicate key or a warning must prevent the whole import. */
   readonly isStrict: boolean;
   /** Whether a truncated input or a wrong bucket must prevent the whole import. */
@@ -218,7 +221,7 @@ class Import {
     const completeness = new CompletenessCheck();
     let lines = 0;
     try {
-      for await (const { entries, position } of this.#read(progress, isStrict)) {
+      for await (const { entries, position } of this.#read(progress, 'check')) {
         for (const line of entries) {
           completeness.add(line);
           lines++;
@@ -257,7 +260,7 @@ class Import {
    * @param chunks the open input, if the caller has skipped `check`. By default, the file is read again.
    * @returns the exit code
    */
-  async send(chunks?: AsyncIterable<Uint8Array>): Promise<number> {
+  async send(chunks?: AsyncGenerator<Uint8Array>): Promise<number> {
     const progress = new TransferProgress({ label: 'import', total: this.#input.size });
     const { client, cliSession } = this.#destination;
     const loaders = new ImportLoaders({
@@ -298,25 +301,30 @@ class Import {
   /**
    * Reads the input without a limit on value size. `#route` checks the size later, because the limit depends
    * on the target bucket.
-   * @param reportsProblems whether to report warnings, and the repeated keys among the records that the caller routes
+   * It reports warnings, and the repeated keys among the records that the caller routes, unless it only prepares
+   * an import that is not strict.
    */
   async *#read(
     progress: TransferProgress,
-    reportsProblems: boolean,
-    chunks?: AsyncIterable<Uint8Array>,
+    pass: 'check' | 'send',
+    chunks?: AsyncGenerator<Uint8Array>,
   ): ReturnType<typeof readInput> {
-    const { format, keyField } = this.#input;
+    const { format, keyField, isStrict } = this.#input;
+    const reportsProblems = pass === 'send' || isStrict;
     const limits = { ...this.#destination.limits, valueBytes: Infinity };
     const warn = (text: string): void => {
       if (!reportsProblems) return;
-      if (this.#input.isStrict) this.#invalidCount++;
-      progress.log(this.#input.isStrict ? text : `warning: ${text}`);
+      if (isStrict) this.#invalidCount++;
+      progress.log(isStrict ? text : `warning: ${text}`);
+    };
+    const note = (text: string): void => {
+      if (pass === 'send') progress.log(text);
     };
     // An export repeats a key for its siblings, and for the pages of a set.
     const mayRepeatKeys = format === 'ndjson' && !keyField;
     if (reportsProblems && !mayRepeatKeys) this.#duplicateKeys = new DuplicateKeys();
     try {
-      yield* readInput({ ...this.#input, limits, warn }, chunks);
+      yield* readInput({ ...this.#input, limits, warn, note }, chunks);
       for (const { key, line, earlierLine } of this.#duplicateKeys?.list() ?? []) {
         this.#duplicateCount++;
         const problem =
@@ -335,11 +343,11 @@ class Import {
   async #sendAll(
     loaders: ImportLoaders,
     progress: TransferProgress,
-    chunks: AsyncIterable<Uint8Array> | undefined,
+    chunks: AsyncGenerator<Uint8Array> | undefined,
   ): Promise<void> {
     const completeness = new CompletenessCheck();
     let lines = 0;
-    for await (const { entries, position } of this.#read(progress, true, chunks)) {
+    for await (const { entries, position } of this.#read(progress, 'send', chunks)) {
       for (const line of entries) {
         completeness.add(line);
         lines++;
@@ -390,7 +398,7 @@ class Import {
 
   #report(progress: TransferProgress, place: Place, problem: string): void {
     this.#invalidCount++;
-    progress.log(`${formatPlace(place)}: ${escapeControlCharacters(problem)}`);
+    progress.log(`${formatPlace(place)}: ${problem}`);
   }
 
   get #isClean(): boolean {
@@ -425,7 +433,7 @@ type Place = Pick<ParsedRecord, 'number' | 'key'>;
 
 function formatPlace({ number, key }: Place): string {
   if (key === undefined) return `line ${number}`;
-  return escapeControlCharacters(`line ${number}, key ${JSON.stringify(shorten(key))}`);
+  return `line ${number}, key ${JSON.stringify(shorten(key))}`;
 }
 
 /** Keys expire by the time of the cluster, and the local clock may be wrong. Every token may call `whoami`. */

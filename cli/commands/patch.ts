@@ -11,6 +11,7 @@ import {
   usageError,
 } from '../command.ts';
 import { printResult } from '../output.ts';
+import { decodeText } from '../../src/plumbing/decode-text.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -52,7 +53,7 @@ async function readFields(input: string): Promise<string> {
   try {
     if (input !== '-') return validateAndCompact(input);
     const bytes = await buffer(process.stdin);
-    return validateAndCompact(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    return validateAndCompact(decodeText(bytes));
   } catch (error) {
     const example = `quote them for the shell, as in '{"a": 1}'`;
     throw usageError('patch', `the fields are not JSON (${(error as Error).message}); ${example}`);

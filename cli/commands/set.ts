@@ -1,4 +1,4 @@
-import { Buffer, isUtf8 } from 'node:buffer';
+import { Buffer } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { checkKey, encodeRaw } from '../../src/contract/key-value-validation.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
@@ -17,6 +17,7 @@ import {
 } from '../command.ts';
 import { printDiagnostic, printResult } from '../output.ts';
 import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.ts';
+import { decodeText } from '../../src/plumbing/decode-text.ts';
 
 /** Matches text in braces or brackets. */
 const LOOKS_LIKE_JSON = /^\s*[{[].*[}\]]\s*$/s;
@@ -30,7 +31,7 @@ export const command: CommandModule = {
     options: [
       ['--string', 'store the value as a string, even if it parses as JSON'],
       ['--json-value', 'store the value as JSON, with full number precision'],
-      ['--file <file>', 'read the value from a file; content that is not UTF-8 is stored as bytes'],
+      ['--file <file>', 'read the value from a file; content that is not text is stored as bytes'],
       ['--bytes', 'store the content of the file or stdin as bytes'],
       TTL_FLAG,
       ['--tags <tags>', 'comma-separated tags for use with invalidate'],
@@ -42,7 +43,7 @@ export const command: CommandModule = {
     details: `Prints OK once the write has reached the peer's configured durability. The value is stored as
       JSON if it parses without losing a digit or a duplicate member, and otherwise as a string. For example,
       42 and {"id":9007199254740993} are JSON, while Lyon, 1.10 and a bare 21-digit number are strings. The same rule applies
-      to a file or stdin, after removing the final line break and any UTF-8 byte order mark. With --bytes,
+      to a file or stdin, after removing the final line break and any byte order mark. Text is UTF-8, or UTF-16 with that mark. With --bytes,
       nothing is removed. cmd.exe and PowerShell 5.1 drop the quotes inside JSON, so use --file there.`,
     examples: [
       'config1 set city Lyon',
@@ -125,11 +126,18 @@ async function readValue(context: CommandContext): Promise<string | Uint8Array> 
   return decodeContent(context, content, file);
 }
 
-/** @throws RumeurError `VALUE_INVALID` if text was requested and the content is not UTF-8 */
+/** @throws RumeurError `VALUE_INVALID` if text was requested and the content is not text */
 function decodeContent(context: CommandContext, bytes: Uint8Array, source: string): string | Uint8Array {
   if (context.options['bytes'] === true) return bytes;
-  if (!isUtf8(bytes) && getValueMode(context) === 'auto') return bytes;
-  return stripFinalNewline(decodeUtf8(bytes, source));
+  try {
+    return stripFinalNewline(decodeText(bytes));
+  } catch (cause) {
+    if (getValueMode(context) === 'auto') return bytes;
+    throw new RumeurError('VALUE_INVALID', `${source} is not UTF-8 text`, {
+      cause,
+      hint: 'to store it as bytes, omit --string and --json-value',
+    });
+  }
 }
 
 async function readFileBytes(file: string): Promise<Uint8Array> {
@@ -138,17 +146,6 @@ async function readFileBytes(file: string): Promise<Uint8Array> {
   } catch (cause) {
     const { message } = cause as NodeJS.ErrnoException;
     throw new RumeurError('ARGUMENT_INVALID', `cannot read the value: ${message}`, { cause });
-  }
-}
-
-function decodeUtf8(bytes: Uint8Array, source: string): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch (cause) {
-    throw new RumeurError('VALUE_INVALID', `${source} is not UTF-8 text`, {
-      cause,
-      hint: 'to store it as bytes, omit --string and --json-value',
-    });
   }
 }
 

@@ -6,6 +6,7 @@ import { splitJson, validateAndCompact } from '../../src/model/base/json-text.ts
 import { formatName, print, printDiagnostic } from '../output.ts';
 import type { TransactionItem } from '../../src/contract/types/transactions.ts';
 import { keepValueText } from '../../src/contract/patch-fields.ts';
+import { decodeText } from '../../src/plumbing/decode-text.ts';
 
 export const command: CommandModule = {
   usage: {
@@ -44,7 +45,7 @@ async function readItems(file: string): Promise<unknown[]> {
   let json: string;
   try {
     const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file));
-    json = validateAndCompact(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    json = validateAndCompact(decodeText(bytes));
   } catch (error) {
     throw usageError('txn', `cannot read the transaction: ${(error as Error).message}`);
   }

@@ -27,6 +27,7 @@ import type { CliSession } from '../cli-session.ts';
 import { buildLocalUrl } from '../target-peer.ts';
 import { checkDataDir } from '../../src/storage/open-store.ts';
 import { createDialOptions } from '../../src/plumbing/host-lookup.ts';
+import { decodeLeniently } from '../../src/plumbing/decode-text.ts';
 
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
@@ -108,7 +109,7 @@ async function readLocalFacts(config: Config): Promise<LocalFacts> {
   for (const [setting, path] of Object.entries(paths)) {
     if (path === undefined) continue;
     try {
-      const text = await readFile(path, 'utf8');
+      const text = decodeLeniently(await readFile(path));
       if (setting === 'security.jwt.keyFile') parsePemKeys(text);
       // A chain expires when any of its certificates does.
       if (setting === 'tls.certFile') files.push({ setting, expiresAt: Math.min(...listExpiries(text)) });

@@ -1,145 +1,128 @@
-/** Detects how a CSV or TSV file separates and quotes its fields, and splits its text into rows. */
+/** Splits CSV or TSV text into rows, formats rows, and decides what a quote means. */
 import Papa from 'papaparse';
-import { RumeurError } from '../../src/model/base/errors.ts';
-import type { FileFormat } from './files.ts';
-import { shorten } from './key-field.ts';
+import { BYTE_ORDER_MARK } from './text.ts';
 
 /** With `csv`, quotes enclose a field, as in RFC 4180. With `none`, a quote is an ordinary character. */
 export const QUOTINGS = ['csv', 'none'] as const;
 export type Quoting = (typeof QUOTINGS)[number];
 
-const DELIMITERS = [',', ';', '\t', '|'];
-export const BYTE_ORDER_MARK = '\uFEFF';
-
-export interface DialectOptions {
-  readonly format: FileFormat;
-  /** By default, it is `csv`, except that it is guessed if the delimiter is a tab. */
-  readonly quoting?: Quoting | undefined;
+export interface Dialect {
+  readonly delimiter: string;
+  /** A line that ends with CR LF is split at the LF, so that a file can mix both. */
+  readonly newline: '\n' | '\r';
+  /** Whether the spaces around a field are data, even without quotes. */
+  readonly keepsSpaces: boolean;
 }
 
-export interface Header {
-  readonly delimiter: string;
-  readonly newline: '\n' | '\r';
-  /** For each column, the JSON text that precedes its value in a record. */
-  readonly jsonPrefixes: readonly string[];
-  readonly keyIndex: number;
-  /** `undefined` if only the rows can show it. */
-  readonly quoting: Quoting | undefined;
+/** A dialect, and the columns that its rows should have. */
+export interface Table extends Dialect {
+  /** The name of an unused column is empty. */
+  readonly names: readonly string[];
+  readonly keyIndexes: readonly number[];
+  /** The names in the form of `toLabel`, without the unused columns at the end. */
+  readonly labels: readonly string[];
+  /** Whether quotes enclose every name in the header. */
+  readonly quotesAllNames: boolean;
 }
 
 export interface Row {
   readonly fields: string[];
-  /** The text of the row, with its line break. */
+  /** The text of the row, with its line break and without its padding. */
   readonly text: string;
   /** The problems with its quotes. */
   readonly errors: readonly Papa.ParseError[];
 }
 
-/** Returns where the first tab-separated field starts with a quote, or -1. */
-export const findOpeningQuote = (text: string): number => text.search(/(?<![^\t\r\n])"/);
+/** Returns the position of the first quote that starts a tab-separated field, or -1. */
+export function findOpeningQuote(text: string): number {
+  const match = /(?:^|[\t\r\n]) *"/.exec(text);
+  return match ? match.index + match[0].length - 1 : -1;
+}
 
 /**
  * Guesses the quoting of tab-separated text. Spreadsheets quote fields as in CSV, but the media type
  * text/tab-separated-values has no quoting. Quotes are removed only if all are well placed, and one was needed.
  * @param isWhole whether the sample reaches the end of the file
  */
-export function guessQuoting(sample: string, header: Header, isWhole: boolean): Quoting {
-  const rows = splitRows(sample, header, 'csv');
+export function guessQuoting(sample: string, table: Table, isWhole: boolean): Quoting {
+  const rows = splitRows(sample, table, 'csv');
   if (!isWhole) rows.pop();
-  if (rows.some((row) => row.errors.length > 0 || looksMerged(row, header))) return 'none';
-  const fullRows = rows.filter((row) => hasAllFields(row, header));
-  return fullRows.some(hasNeededQuotes) ? 'csv' : 'none';
+  if (rows.some((row) => row.errors.length > 0 || looksMerged(row, table))) return 'none';
+  const fullRows = rows.filter((row) => hasAllFields(row, table));
+  return fullRows.some((row) => hasNeededQuotes(row, table)) ? 'csv' : 'none';
 }
 
-const hasAllFields = ({ fields }: Row, header: Header): boolean =>
-  fields.length === header.jsonPrefixes.length;
+const hasAllFields = ({ fields }: Row, table: Table): boolean => fields.length === table.names.length;
 
-const hasNeededQuotes = ({ fields, text }: Row): boolean =>
-  fields.some((field) => NEEDS_TSV_QUOTES.test(field) && text.includes(quoteField(field)));
+function hasNeededQuotes(row: Row, table: Table): boolean {
+  if (quotesAllFields(row, table) && listsNames(row.fields, table)) return true;
+  return row.fields.some((field) => NEEDS_QUOTES.test(field) && row.text.includes(quoteField(field)));
+}
 
-const NEEDS_TSV_QUOTES = /["\t\r\n]/;
-
-/** Quotes a field only if it needs quotes, so that `guessQuoting` recognizes them. */
-export const formatTsvField = (field: string): string =>
-  NEEDS_TSV_QUOTES.test(field) ? quoteField(field) : field;
+/** A spreadsheet may split a row at each of these delimiters, and a part could then start a formula. */
+const NEEDS_QUOTES = /[",;\t\r\n]|^\s|\s$/;
 
 const quoteField = (field: string): string => `"${field.replaceAll('"', '""')}"`;
 
-/** Formats a row, without its line break, so that `looksMerged` is false whatever the fields contain. */
-export const quoteAllFields = (fields: readonly string[], { delimiter }: Header): string =>
-  fields.map(quoteField).join(delimiter);
+const quoteIfNeeded = (field: string): string => (NEEDS_QUOTES.test(field) ? quoteField(field) : field);
+
+export const quotesAllFields = ({ fields, text }: Row, { delimiter }: Dialect): boolean =>
+  text.startsWith(fields.map(quoteField).join(delimiter));
+
+/** Quotes a field only if it needs quotes, so that `guessQuoting` recognizes them. */
+export const formatFields = (fields: readonly string[], delimiter: string): string =>
+  `${fields.map(quoteIfNeeded).join(delimiter)}\r\n`;
+
+/** Formats a record. It quotes all fields if a reader would otherwise take the row for something else. */
+export function formatRow(fields: string[], table: Table): string {
+  const text = formatFields(fields, table.delimiter);
+  const row = { fields, text, errors: [] };
+  const isAmbiguous = looksMerged(row, table) || listsNames(fields, table);
+  return isAmbiguous ? `${fields.map(quoteField).join(table.delimiter)}\r\n` : text;
+}
+
+/** Reduces the name of a column to what people mean by it. After a byte order mark, a name still has its quotes. */
+export const toLabel = (name: string): string => name.replaceAll('"', '').trim().toLowerCase();
+
+export function toLabels(names: readonly string[]): string[] {
+  const labels = names.map(toLabel);
+  return labels.slice(0, labels.findLastIndex((label) => label !== '') + 1);
+}
+
+/** Whether the fields are the names of the columns, in any order. */
+export function listsNames(fields: readonly string[], { labels }: Table): boolean {
+  if (!labels.includes(toLabel(fields[0] ?? ''))) return false;
+  return toLabels(fields).sort().join() === labels.toSorted().join();
+}
 
 /** Whether a row with line breaks is more likely to be several rows between two stray quotes. */
-export function looksMerged(row: Row, header: Header): boolean {
+export function looksMerged(row: Row, table: Table): boolean {
   const { fields, text } = row;
-  if (hasAllFields(row, header)) {
+  if (hasAllFields(row, table)) {
     // Stray quotes swallow the delimiters between them, and do not enclose every field.
     const mayEncloseRows = fields.some(
-      (field) => field.includes(header.newline) && field.includes(header.delimiter),
+      (field) => field.includes(table.newline) && field.includes(table.delimiter),
     );
-    if (!mayEncloseRows || text.startsWith(quoteAllFields(fields, header))) return false;
+    if (!mayEncloseRows || quotesAllFields(row, table)) return false;
   }
-  const [first = '', ...others] = text.split(header.newline).filter((line) => line.trim() !== '');
-  const rowCount = others.filter((line) => looksLikeRow(line, header)).length;
-  return rowCount > others.length / 2 && looksLikeRow(first, header);
+  const [first = '', ...others] = text.split(table.newline).filter((line) => line.trim() !== '');
+  const rowCount = others.filter((line) => looksLikeRow(line, table)).length;
+  return rowCount > others.length / 2 && looksLikeRow(first, table);
 }
 
-function looksLikeRow(line: string, { delimiter, jsonPrefixes, keyIndex }: Header): boolean {
+function looksLikeRow(line: string, { delimiter, names, keyIndexes }: Table): boolean {
   // A comma before a space is usually punctuation.
   const fields = line.replaceAll(', ', ' ').split(delimiter);
-  const hasKey = /[\p{L}\p{N}]/u.test(fields[keyIndex] ?? '');
+  const hasKey = keyIndexes.every((index) => /[\p{L}\p{N}]/u.test(fields[index] ?? ''));
   if (!hasKey || fields.length === 1) return false;
   // Tabs are rare in text, so even a short row counts.
-  return delimiter === '\t' || fields.length === jsonPrefixes.length;
-}
-
-/**
- * Parses the first line. The delimiter is the first one that yields the key column.
- * @throws RumeurError `ARGUMENT_INVALID`
- */
-export function parseHeader(text: string, keyColumn: string, { format, quoting }: DialectOptions): Header {
-  const [firstLine = ''] = text.split(/[\r\n]/, 1);
-  const hasLoneCarriageReturn = /^\r(?!\n)/.test(text.slice(firstLine.length));
-  // A line that ends with CR LF is split at the LF, so that a file can mix both.
-  const newline = hasLoneCarriageReturn ? '\r' : '\n';
-  const delimiters = format === 'tsv' ? ['\t', ...DELIMITERS] : DELIMITERS;
-  const candidates = delimiters.map((delimiter) => {
-    const [row] = splitRows(firstLine, { delimiter, newline }, quoting);
-    return { delimiter, columns: row?.fields ?? [], errors: row?.errors ?? [] };
-  });
-  const found = candidates.find(({ columns }) => columns.includes(keyColumn));
-  if (!found) {
-    const [widest] = candidates.toSorted((a, b) => b.columns.length - a.columns.length);
-    const names = widest?.columns.map((column) => JSON.stringify(shorten(column)));
-    throw new RumeurError('ARGUMENT_INVALID', `the file has no column ${JSON.stringify(keyColumn)}`, {
-      hint: `the first line must name the columns, in UTF-8 or the --encoding. Found: ${names?.join(', ')}`,
-    });
-  }
-  const { delimiter, columns, errors } = found;
-  if (errors.length > 0) {
-    throw new RumeurError('ARGUMENT_INVALID', 'the first line has a misplaced quote', {
-      hint: 'close each quote, and keep the names of the columns on one line. If quotes are ordinary text, add --quoting none',
-    });
-  }
-  const repeated = columns.find((column, i) => columns.indexOf(column) !== i);
-  if (repeated !== undefined) {
-    throw new RumeurError('ARGUMENT_INVALID', `the file has two columns ${JSON.stringify(repeated)}`, {
-      hint: 'give each column its own name in the first line',
-    });
-  }
-  const jsonPrefixes = columns.map((column, i) => `${i === 0 ? '{' : ','}${JSON.stringify(column)}:`);
-  const keyIndex = columns.indexOf(keyColumn);
-  const usesQuotes = delimiter !== '\t' || findOpeningQuote(firstLine) >= 0;
-  const detected = usesQuotes ? 'csv' : undefined;
-  return { delimiter, newline, jsonPrefixes, keyIndex, quoting: quoting ?? detected };
+  return delimiter === '\t' || fields.length === names.length;
 }
 
 /** The last row is the text after the last line break, and may be empty. */
-export function splitRows(
-  text: string,
-  { delimiter, newline }: Pick<Header, 'delimiter' | 'newline'>,
-  quoting: Quoting | undefined,
-): Row[] {
+export function splitRows(input: string, dialect: Dialect, quoting: Quoting | undefined): Row[] {
+  const { delimiter, newline } = dialect;
+  const text = dialect.keepsSpaces ? input : removePadding(input, dialect, quoting);
   const rows: Row[] = [];
   let start = 0;
   // Papa Parse strips a leading U+FEFF. Add a second one, so that the row keeps its own.
@@ -156,6 +139,22 @@ export function splitRows(
     },
   });
   return rows;
+}
+
+/**
+ * Removes the spaces around each field, but not those inside its quotes. Papa Parse cannot do that: it does not say
+ * which fields had quotes, and takes a quote after a space for text. Spaces at the very end stay, because the next
+ * chunk may continue their field.
+ */
+function removePadding(text: string, { delimiter, newline }: Dialect, quoting: Quoting | undefined): string {
+  const separator = `[${RegExp.escape(delimiter)}${newline}]`;
+  // As in Papa Parse, a quote closes a field only at the end of that field.
+  const quoted = `"[^"]*(?:"(?:"|(?!\\s*?${separator}))[^"]*)*"?`;
+  const kept = quoting === 'none' ? '(?!)' : quoted;
+  const leading = `(${separator})(?: *(${kept})| +)`;
+  // Only the first space of a run starts a match, so that a long run takes linear time.
+  const trailing = ` (?<!  ) *(?=${separator}|\\r\\n)`;
+  return (newline + text).replace(new RegExp(`${leading}|${trailing}`, 'g'), '$1$2').slice(1);
 }
 
 /** The CR of a CR LF is part of the last field, unless that field is quoted. */

@@ -1,122 +1,136 @@
-import { StringDecoder } from 'node:string_decoder';
 import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { pluralize } from '../../src/reporting/format.ts';
+import { takeBucketField } from './bucket-field.ts';
 import {
-  BYTE_ORDER_MARK,
-  type DialectOptions,
   findOpeningQuote,
   guessQuoting,
-  type Header,
   looksMerged,
-  parseHeader,
   type Quoting,
   type Row,
   splitRows,
 } from './csv-dialect.ts';
-import { NOT_UTF_8, Utf8Validator } from './encodings.ts';
-import type { KeyField } from './key-field.ts';
+import { type DialectOptions, findHeader, type Header, isEmptyRow, repeatsHeader } from './csv-header.ts';
+import { unescapeFormula } from './formula-escape.ts';
+import { joinKey, type KeyField } from './key-field.ts';
 import { type ParsedRecord, validateRecord } from './record-format.ts';
-import { takeBucketField } from './bucket-field.ts';
+import { countOccurrences, describeLongLine, MAX_LINE_LENGTH } from './text.ts';
 
-/** Limits the work for an unclosed quote, because each chunk parses the unfinished row again. */
-const MAX_ROW_LENGTH = 16 * 2 ** 20;
+/** The header is in the lines that start within this many characters. */
+const HEADER_SAMPLE_LENGTH = 2 ** 16;
 /** How many characters after the first opening quote decide the quoting of a tab-separated file. */
 const QUOTING_SAMPLE_LENGTH = 2 * 2 ** 20;
-const REPLACEMENT_CHARACTER = '\uFFFD';
 const QUOTING_HINT = '(if quotes are ordinary text, add --quoting none)';
+const PADDED_TSV_FIELD = /(?:^|\t) | (?:\t|\r?\n|$)/;
+/** Decoded text has no lone surrogates. */
+const NEEDS_JSON_ESCAPE = /[^ !#-[\]-\uFFFF]/;
+const KEPT_ESCAPE_NOTE =
+  'has an apostrophe before a formula, which is kept. If an export added it, save the file with a byte order mark, and import it with --mode replace';
+const TOTAL = /^(?:(?:grand )?totals?|sum):?$/i;
 
 export interface CsvOptions extends DialectOptions {
   readonly limits: ValueLimits;
+  /** Reports a sign that the file is damaged or misread. */
   readonly warn: (text: string) => void;
+  /** Reports how the layout of the file was read. */
+  readonly note: (text: string) => void;
   /** Accepts rows that omit their last fields without a warning, even if only one field remains. */
   readonly allowsShortRows?: boolean;
 }
 
 /**
- * Turns CSV (RFC 4180) or TSV into records, using bounded memory. The first row names the columns. Each further
- * row becomes an object of strings, because a guessed type would turn the postcode 01234 into 1234.
+ * Turns CSV (RFC 4180) or TSV into records, using bounded memory. Each row below the header becomes an object of
+ * strings, because a guessed type would turn the postcode 01234 into 1234.
  *
  * Both methods throw `ARGUMENT_INVALID` for an unusable header.
  */
 export class CsvReader {
   readonly #keyField: KeyField;
   readonly #options: CsvOptions;
-  readonly #decoder = new StringDecoder();
-  readonly #utf8 = new Utf8Validator();
-  /** An unclosed quote makes the rest of the input unreadable. */
-  #hasUnclosedQuote = false;
   #header: Header | undefined;
+  /** For each column, the JSON text that precedes its value in a record. */
+  #jsonNames: readonly string[] = [];
   #quoting: Quoting | undefined;
   #shortRows: { count: number; readonly firstLine: number } | undefined;
-  /** The text of the unfinished row. */
+  readonly #notedKinds = new Set<string>();
+  #lastRecord = { line: 0, keyParts: [''] };
+  /** What follows a row that is too long. An unclosed quote makes the rest of the input unreadable. */
+  #skips: 'line' | 'file' | undefined;
+  /** The text that has not become rows yet. */
   #rest = '';
+  /** The length of `#rest` at which to parse it again. It doubles, so that a long row takes linear time. */
+  #parseAt = 0;
   /** The line on which the next row starts. */
   #line = 1;
 
   constructor(keyField: KeyField, options: CsvOptions) {
+    // In a file without a header, a position such as 1 often equals a value of the first record.
+    const position = keyField.names.find((name) => /^\d+$/.test(name));
+    if (position !== undefined) {
+      const message = `--key takes the name of a column, not the number ${position}`;
+      throw new RumeurError('ARGUMENT_INVALID', message, {
+        hint: 'add a first line that names the columns, or rename the column if its name is a number',
+      });
+    }
     this.#keyField = keyField;
     this.#options = options;
   }
 
   /** Adds a chunk of input and returns the records that it completes. */
-  push(chunk: Uint8Array): ParsedRecord[] {
-    if (this.#hasUnclosedQuote) return [];
-    if (this.#rest.length > MAX_ROW_LENGTH) {
-      this.#hasUnclosedQuote = true;
-      return [
-        {
-          number: this.#line,
-          problem: `a quote is not closed ${QUOTING_HINT}, so the rest of the file was skipped`,
-        },
-      ];
-    }
-    this.#utf8.add(chunk);
-    this.#rest += this.#decoder.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length));
-    return this.#readRows(false);
+  push(chunk: string): ParsedRecord[] {
+    if (this.#skips === 'file') return [];
+    this.#rest += this.#skips === 'line' ? this.#skipLine(chunk) : chunk;
+    if (this.#rest.length < this.#parseAt) return [];
+    const records = this.#readRows(false);
+    this.#parseAt = Math.min(2 * this.#rest.length, MAX_LINE_LENGTH + 1);
+    return records;
   }
 
   /** Call it after the last chunk. */
   end(): ParsedRecord[] {
-    if (this.#hasUnclosedQuote) return [];
-    this.#utf8.add(undefined);
-    this.#rest += this.#decoder.end();
-    const lacksLineBreak = /[^\r\n]$/.test(this.#rest);
-    // Complete a CR LF that is cut in half.
-    if (this.#header?.newline === '\n' && this.#rest.endsWith('\r')) this.#rest += '\n';
+    const { warn, note, allowsShortRows } = this.#options;
+    const lacksLineBreak = /[^\r\n ] *$/.test(this.#rest.slice(-HEADER_SAMPLE_LENGTH));
     const records = this.#readRows(true);
-    if (this.#shortRows && !this.#options.allowsShortRows) {
+    if (this.#shortRows && !allowsShortRows) {
       const { count, firstLine } = this.#shortRows;
-      this.#options.warn(
+      warn(
         `line ${firstLine}: the last fields are missing, and are read as empty (${pluralize(count, 'row')} in total). If that is right, add --allow-short-rows`,
       );
     }
     if (lacksLineBreak) {
-      this.#options.warn(
+      warn(
         `line ${this.#line}: the file ends without a line break, so it may be cut off. If it is complete, add a line break`,
       );
+    }
+    if (this.#lastRecord.keyParts.some((part) => TOTAL.test(part))) {
+      note(`line ${this.#lastRecord.line} looks like a row of totals, but is read as a record`);
     }
     return records;
   }
 
-  #hasInvalidBytes(text: string): boolean {
-    return !this.#utf8.isValid && text.includes(REPLACEMENT_CHARACTER);
+  /** Returns the text after the end of the line. */
+  #skipLine(chunk: string): string {
+    const end = chunk.indexOf(this.#header?.newline ?? '\n');
+    if (end < 0) return '';
+    this.#skips = undefined;
+    this.#line++;
+    return chunk.slice(end + 1);
   }
 
-  #readHeader(): Header {
-    if (this.#rest.startsWith(BYTE_ORDER_MARK)) this.#rest = this.#rest.slice(1);
-    const [firstLine = ''] = this.#rest.split(/[\r\n]/, 1);
-    if (this.#hasInvalidBytes(firstLine)) {
-      throw new RumeurError('ARGUMENT_INVALID', `the first line is ${NOT_UTF_8}`);
-    }
-    const { name } = this.#keyField;
-    // In a file without a header, a position such as 1 often equals a value of the first record.
-    if (/^\d+$/.test(name)) {
-      throw new RumeurError('ARGUMENT_INVALID', `--key takes the name of a column, not the number ${name}`, {
-        hint: 'add a first line that names the columns, or rename the column if its name is a number',
-      });
-    }
-    return parseHeader(this.#rest, name, this.#options);
+  /** Takes the header from `#rest`. Returns `undefined` if that needs more input. */
+  #readHeader(isLast: boolean): Header | undefined {
+    // A CR at the end may be the first half of a CR LF.
+    const lineEnd = this.#rest.slice(HEADER_SAMPLE_LENGTH).search(/\n|\r[^\n]/);
+    if (lineEnd < 0 && !isLast && this.#rest.length <= MAX_LINE_LENGTH) return undefined;
+    const sample = lineEnd < 0 ? this.#rest : this.#rest.slice(0, HEADER_SAMPLE_LENGTH + lineEnd + 1);
+    const header = findHeader(sample, this.#keyField.names, this.#options);
+    const { note } = this.#options;
+    if (header.hasTitle) note(`line ${header.line} is the header, so the text above it is skipped`);
+    this.#line += countOccurrences(sample.slice(0, header.end), header.newline);
+    this.#rest = this.#rest.slice(header.end);
+    this.#quoting = header.quoting;
+    this.#jsonNames = header.names.map((name) => `,${JSON.stringify(name)}:`);
+    return header;
   }
 
   /** Decides the quoting at the first field that depends on it. Returns false if that needs more input. */
@@ -136,73 +150,119 @@ export class CsvReader {
   }
 
   #readRows(isLast: boolean): ParsedRecord[] {
-    if (!this.#header) {
-      // A CR at the end may be the first half of a CR LF.
-      const hasFirstLine = isLast || /\n|\r./s.test(this.#rest);
-      if (!hasFirstLine) return [];
-      this.#header = this.#readHeader();
-      this.#quoting = this.#header.quoting;
-    }
+    this.#header ??= this.#readHeader(isLast);
     const header = this.#header;
+    if (!header) return [];
+    if (isLast) this.#rest = finishLastLine(this.#rest, header);
     if (!this.#settleQuoting(header, isLast)) return [];
     const rows = splitRows(this.#rest, header, this.#quoting);
-    this.#rest = isLast ? '' : (rows.pop()?.text ?? '');
+    const unfinished = isLast ? undefined : rows.pop();
+    this.#rest = unfinished?.text ?? '';
     const records: ParsedRecord[] = [];
     for (const row of rows) {
       const number = this.#line;
       this.#line += countOccurrences(row.text, header.newline);
-      const isHeader = number === 1;
-      const isBlank = row.fields.length === 1 && row.text.trim() === '';
-      if (!isHeader && !isBlank) records.push(this.#toRecord(number, row, header));
+      if (isEmptyRow(row)) continue;
+      if (repeatsHeader(row, number, header)) {
+        this.#options.note(`line ${number} repeats the header, and is skipped`);
+      } else {
+        records.push(this.#toRecord(number, row, header));
+      }
+    }
+    if (unfinished && this.#rest.length > MAX_LINE_LENGTH) {
+      records.push(this.#skipLongRow(unfinished, header));
     }
     return records;
   }
 
+  #skipLongRow(row: Row, header: Header): ParsedRecord {
+    const number = this.#line;
+    this.#line += countOccurrences(row.text, header.newline);
+    this.#rest = '';
+    this.#skips = hasOpenQuote(row) ? 'file' : 'line';
+    if (this.#skips === 'line') return { number, problem: describeLongLine() };
+    return { number, problem: `a quote is not closed ${QUOTING_HINT}, so the rest of the file was skipped` };
+  }
+
   #toRecord(number: number, row: Row, header: Header): ParsedRecord {
-    const { jsonPrefixes, keyIndex, newline } = header;
-    const { fields } = row;
-    const { name, prefix } = this.#keyField;
-    const id = fields[keyIndex];
-    const key = id ? prefix + id : undefined;
+    const { names, keyIndexes, newline } = header;
+    const cells = header.escapesFormulas ? row.fields.map(unescapeFormula) : row.fields;
+    const keyParts = keyIndexes.map((index) => cells[index] ?? '');
+    const emptyPart = keyParts.indexOf('');
+    const key = emptyPart < 0 ? joinKey(keyParts, this.#keyField) : undefined;
     const lastLine = row.text.endsWith(newline) ? this.#line - 1 : this.#line;
     const problem = this.#findProblem(row, header, lastLine > number);
     if (problem !== undefined) {
       const extent = lastLine > number ? `; lines ${number} to ${lastLine} were skipped` : '';
       return { number, key, problem: problem + extent };
     }
-    if (key === undefined) return { number, problem: `the column ${JSON.stringify(name)} is empty` };
-    if (fields.length < jsonPrefixes.length) {
-      this.#shortRows ??= { count: 0, firstLine: number };
-      this.#shortRows.count++;
+    if (key === undefined) {
+      return { number, problem: `the column ${JSON.stringify(this.#keyField.names[emptyPart])} is empty` };
     }
+    this.#observeLayout(number, row, header);
+    this.#lastRecord = { line: number, keyParts };
     let value = '';
-    for (const [i, jsonPrefix] of jsonPrefixes.entries()) {
-      value += jsonPrefix + JSON.stringify(fields[i] ?? '');
+    for (let i = 0; i < names.length; i++) {
+      const cell = cells[i] ?? '';
+      if (cell === '' && names[i] === '') continue;
+      const jsonName = this.#jsonNames[i] ?? '';
+      value += (value === '' ? `{${jsonName.slice(1)}` : jsonName) + toJsonString(cell);
     }
     return validateRecord({ number, ...takeBucketField(key, `${value}}`) }, this.#options.limits);
   }
 
+  #observeLayout(number: number, { fields, text }: Row, header: Header): void {
+    if (fields.length < header.labels.length) {
+      this.#shortRows ??= { count: 0, firstLine: number };
+      this.#shortRows.count++;
+    }
+    if (header.keepsSpaces && PADDED_TSV_FIELD.test(text)) {
+      this.#noteOnce(number, 'has spaces around a field, which are data in this tab-separated file');
+    }
+    const mayHaveEscapes = !header.escapesFormulas && text.includes("'");
+    if (mayHaveEscapes && fields.some((field) => unescapeFormula(field) !== field)) {
+      this.#noteOnce(number, KEPT_ESCAPE_NOTE);
+    }
+  }
+
+  #noteOnce(number: number, kind: string): void {
+    if (!this.#notedKinds.has(kind)) this.#options.note(`line ${number} ${kind}`);
+    this.#notedKinds.add(kind);
+  }
+
   #findProblem(row: Row, header: Header, spansLines: boolean): string | undefined {
     const { fields, text, errors } = row;
+    const { names, labels } = header;
     if (errors[0]?.code === 'MissingQuotes') return `a quote is not closed ${QUOTING_HINT}`;
     if (errors.length > 0) return `a quote inside a quoted field must be doubled ${QUOTING_HINT}`;
     if (spansLines && this.#options.quoting === undefined && looksMerged(row, header)) {
       return 'two quotes enclose lines that look like rows (add --quoting none if they are rows, or --quoting csv if they are one field)';
     }
-    if (this.#hasInvalidBytes(text)) return NOT_UTF_8;
-    const columns = header.jsonPrefixes.length;
-    if (fields.length === columns) return undefined;
-    const mismatch = `expected ${columns} fields, found ${fields.length}`;
-    if (fields.length > columns) return mismatch;
-    if (this.#options.allowsShortRows) return undefined;
+    if (fields.length > names.length) return `expected ${names.length} fields, found ${fields.length}`;
+    const unnamed = findUnnamedValue(fields, names);
+    if (unnamed >= 0) return `column ${unnamed + 1} has a value, but no name in line ${header.line}`;
+    if (fields.length >= labels.length || this.#options.allowsShortRows) return undefined;
     // A line without a delimiter may be a comment or a footer. One without a line break may be cut off.
     const isDoubtful = fields.length === 1 || !text.endsWith(header.newline);
-    return isDoubtful ? `${mismatch} (if the others are empty, add --allow-short-rows)` : undefined;
+    if (!isDoubtful) return undefined;
+    return `expected ${labels.length} fields, found ${fields.length} (if the others are empty, add --allow-short-rows)`;
   }
 }
 
-function countOccurrences(text: string, character: string): number {
-  let count = 0;
-  for (let at = text.indexOf(character); at >= 0; at = text.indexOf(character, at + 1)) count++;
-  return count;
+/** A record can have only one field with an empty name, such as the index that pandas writes. */
+function findUnnamedValue(fields: readonly string[], names: readonly string[]): number {
+  const first = names.indexOf('');
+  return first < 0 ? -1 : fields.findIndex((field, i) => i > first && names[i] === '' && field !== '');
+}
+
+/** Most cells need no escape, and `JSON.stringify` has a high cost for each call. */
+const toJsonString = (cell: string): string =>
+  NEEDS_JSON_ESCAPE.test(cell) ? JSON.stringify(cell) : `"${cell}"`;
+
+const hasOpenQuote = ({ errors }: Row): boolean => errors.some(({ code }) => code === 'MissingQuotes');
+
+/** Completes a CR LF that is cut in half, or removes the padding after the last field. */
+function finishLastLine(text: string, { newline, keepsSpaces }: Header): string {
+  if (newline === '\n' && text.endsWith('\r')) return `${text}\n`;
+  return keepsSpaces ? text : text.replace(/(?<! ) +$/, '');
 }

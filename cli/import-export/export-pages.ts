@@ -114,6 +114,13 @@ const DROPPED_METADATA = [
   ['siblings', 'the concurrent values'],
 ] as const;
 
+/** A value without its metadata. */
+export interface PlainValue {
+  readonly bucket: string;
+  readonly key: string;
+  readonly json: string;
+}
+
 /** The syntax of a file that has values without their metadata. */
 export interface ValueFormatter {
   readonly start: string;
@@ -121,8 +128,7 @@ export interface ValueFormatter {
   readonly end: string;
   /** The end of a file without values. */
   readonly emptyEnd: string;
-  /** @param value JSON text */
-  format(key: string, value: string, bucket: string): string;
+  format(value: PlainValue): string;
 }
 
 /** One JSON object that maps keys to values. */
@@ -131,23 +137,36 @@ export const OBJECT_FORMATTER: ValueFormatter = {
   separator: ',',
   end: '\n}\n',
   emptyEnd: '}\n',
-  format: (key, value) => `\n${JSON.stringify(key)}:${removeLineBreaks(value)}`,
+  format: ({ key, json }) => `\n${JSON.stringify(key)}:${removeLineBreaks(json)}`,
 };
 
+/** Yields the text of a file without metadata. @throws the errors of the formatter */
+export async function* formatValuePages(
+  pages: AsyncIterable<readonly PlainValue[]>,
+  formatter: ValueFormatter,
+): AsyncGenerator<ExportPage> {
+  let isEmpty = true;
+  yield { keys: 0, text: formatter.start };
+  for await (const values of pages) {
+    const texts = values.map((value) => formatter.format(value));
+    const separator = isEmpty ? '' : formatter.separator;
+    yield { keys: values.length, text: separator + texts.join(formatter.separator) };
+    isEmpty = false;
+  }
+  yield { keys: 0, text: isEmpty ? formatter.emptyEnd : formatter.end };
+}
+
 /**
- * Yields the text of a file without metadata.
- * @param warn called once for each kind of metadata that the format drops
- * @throws RumeurError `VALUE_INVALID` for a binary value, and the errors of the formatter
+ * Yields the selected values, in pages that are not empty.
+ * @param warn called once for each kind of metadata that it drops
+ * @throws RumeurError `VALUE_INVALID` for a binary value
  */
 export async function* readValuePages(
   client: Connection,
   selection: ExportSelection,
-  formatter: ValueFormatter,
   warn: (text: string) => void,
-): AsyncGenerator<ExportPage> {
+): AsyncGenerator<PlainValue[]> {
   const unreported = new Map(DROPPED_METADATA);
-  let isEmpty = true;
-  yield { keys: 0, text: formatter.start };
   for await (const { bucket, rows } of listBucketPages(client, selection)) {
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {
@@ -156,12 +175,8 @@ export async function* readValuePages(
       warn(`this format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
       unreported.delete(field);
     }
-    const texts = rows.map((row) => formatter.format(row.key, requireJson(row), bucket));
-    const separator = isEmpty ? '' : formatter.separator;
-    yield { keys: rows.length, text: separator + texts.join(formatter.separator) };
-    isEmpty = false;
+    yield rows.map((row) => ({ bucket, key: row.key, json: requireJson(row) }));
   }
-  yield { keys: 0, text: isEmpty ? formatter.emptyEnd : formatter.end };
 }
 
 async function* listBucketPages(

@@ -1,19 +1,17 @@
-import { Buffer, isUtf8 } from 'node:buffer';
-import { NOT_UTF_8 } from './encodings.ts';
-import { type InputLine, MAX_LINE_BYTES } from './line-splitter.ts';
+import type { InputLine } from './line-splitter.ts';
+import { BYTE_ORDER_MARK, describeLongLine, MAX_LINE_LENGTH } from './text.ts';
 
-const toByte = (character: string): number => character.charCodeAt(0);
-const QUOTE = toByte('"');
-const BACKSLASH = toByte('\\');
-const COMMA = toByte(',');
-const NEWLINE = toByte('\n');
-const OPENING = { '[': toByte('['), '{': toByte('{') };
-const CLOSING = { '[': toByte(']'), '{': toByte('}') };
-const WHITE_SPACE = Buffer.from(' \t\r\n');
-const BYTE_ORDER_MARK = Buffer.from('\uFEFF');
+const toCode = (character: string): number => character.charCodeAt(0);
+const QUOTE = toCode('"');
+const BACKSLASH = toCode('\\');
+const COMMA = toCode(',');
+const NEWLINE = toCode('\n');
+const OPENING = { '[': toCode('['), '{': toCode('{') };
+const CLOSING = { '[': toCode(']'), '{': toCode('}') };
+const WHITE_SPACE = [' ', '\t', '\r', '\n', BYTE_ORDER_MARK].map(toCode);
 
 /**
- * Splits a byte stream with one JSON array or object into the texts of its items, using bounded memory. Each
+ * Splits text with one JSON array or object into the texts of its items, using bounded memory. Each
  * item has the number of its first line. The splitter checks only the outermost level, so the caller must
  * parse each item. Streaming JSON parsers would round the numbers.
  *
@@ -31,8 +29,8 @@ export class JsonSplitter {
   #isEscaped = false;
   /** The first line of the current item, or `undefined` between items. */
   #itemLine: number | undefined;
-  #parts: Uint8Array[] = [];
-  #bytes = 0;
+  #text = '';
+  #length = 0;
   #hasItems = false;
 
   constructor(bracket: '[' | '{') {
@@ -40,29 +38,29 @@ export class JsonSplitter {
   }
 
   /** Adds a chunk of input and returns the items that it completes. */
-  push(chunk: Uint8Array): InputLine[] {
+  push(chunk: string): InputLine[] {
     const items: InputLine[] = [];
     let start = 0;
     for (let i = 0; i < chunk.length; i++) {
-      const byte = chunk[i] as number;
-      if (byte === NEWLINE) this.#line++;
+      const code = chunk.charCodeAt(i);
+      if (code === NEWLINE) this.#line++;
       if (this.#itemLine === undefined) {
-        if (!this.#startsItem(byte)) continue;
+        if (!this.#startsItem(code)) continue;
         this.#itemLine = this.#line;
         start = i;
       }
-      const endsItem = this.#endsItem(byte);
+      const endsItem = this.#endsItem(code);
       if (this.#place === 'sequence' && this.#depth === 0) {
-        this.#keep(chunk.subarray(start, i + 1));
+        this.#keep(chunk.slice(start, i + 1));
         items.push(this.#takeItem(this.#itemLine));
         continue;
       }
       if (!endsItem) continue;
-      this.#keep(chunk.subarray(start, i));
+      this.#keep(chunk.slice(start, i));
       items.push(this.#takeItem(this.#itemLine));
-      if (byte !== COMMA) this.#close(byte);
+      if (code !== COMMA) this.#close(code);
     }
-    if (this.#itemLine !== undefined) this.#keep(chunk.subarray(start));
+    if (this.#itemLine !== undefined) this.#keep(chunk.slice(start));
     return items;
   }
 
@@ -73,65 +71,59 @@ export class JsonSplitter {
     return [];
   }
 
-  /** Handles a byte outside any item. */
-  #startsItem(byte: number): boolean {
-    if (WHITE_SPACE.includes(byte)) return false;
+  /** Handles a character outside any item. */
+  #startsItem(code: number): boolean {
+    if (WHITE_SPACE.includes(code)) return false;
     if (this.#place === 'after') throw new SyntaxError(`line ${this.#line} has text after the end`);
-    const opensObject = byte === OPENING['{'];
+    const opensObject = code === OPENING['{'];
     if (this.#place === 'before' && this.#bracket === '[' && opensObject) this.#place = 'sequence';
     if (this.#place === 'sequence') {
       if (!opensObject) throw new SyntaxError(`line ${this.#line} has text outside a record`);
       return true;
     }
     if (this.#place === 'before') {
-      if (byte === OPENING[this.#bracket]) {
-        this.#place = 'inside';
-      } else if (!BYTE_ORDER_MARK.includes(byte)) {
-        throw new SyntaxError(`it does not start with ${this.#bracket}`);
-      }
+      if (code !== OPENING[this.#bracket]) throw new SyntaxError(`it does not start with ${this.#bracket}`);
+      this.#place = 'inside';
       return false;
     }
-    const isEmpty = !this.#hasItems && byte === CLOSING[this.#bracket];
+    const isEmpty = !this.#hasItems && code === CLOSING[this.#bracket];
     if (isEmpty) this.#place = 'after';
     return !isEmpty;
   }
 
-  /** Returns whether the byte is the comma or the bracket that follows the current item. */
-  #endsItem(byte: number): boolean {
+  /** Returns whether the character is the comma or the bracket that follows the current item. */
+  #endsItem(code: number): boolean {
     if (this.#isInString) {
-      if (byte === QUOTE && !this.#isEscaped) this.#isInString = false;
-      this.#isEscaped = byte === BACKSLASH && !this.#isEscaped;
+      if (code === QUOTE && !this.#isEscaped) this.#isInString = false;
+      this.#isEscaped = code === BACKSLASH && !this.#isEscaped;
       return false;
     }
-    const isClosing = byte === CLOSING['['] || byte === CLOSING['{'];
-    if (this.#depth === 0 && (isClosing || byte === COMMA)) return true;
+    const isClosing = code === CLOSING['['] || code === CLOSING['{'];
+    if (this.#depth === 0 && (isClosing || code === COMMA)) return true;
     if (isClosing) this.#depth--;
-    else if (byte === OPENING['['] || byte === OPENING['{']) this.#depth++;
-    else if (byte === QUOTE) this.#isInString = true;
+    else if (code === OPENING['['] || code === OPENING['{']) this.#depth++;
+    else if (code === QUOTE) this.#isInString = true;
     return false;
   }
 
-  #close(byte: number): void {
-    if (byte !== CLOSING[this.#bracket]) throw new SyntaxError(`line ${this.#line} has a wrong bracket`);
+  #close(code: number): void {
+    if (code !== CLOSING[this.#bracket]) throw new SyntaxError(`line ${this.#line} has a wrong bracket`);
     this.#place = 'after';
   }
 
-  /** Discards the bytes of an item that is too long, and only counts them. */
-  #keep(part: Uint8Array): void {
-    this.#bytes += part.length;
-    if (this.#bytes > MAX_LINE_BYTES) this.#parts = [];
-    else this.#parts.push(part);
+  /** Discards the text of an item that is too long, and only counts it. */
+  #keep(part: string): void {
+    this.#length += part.length;
+    this.#text = this.#length > MAX_LINE_LENGTH ? '' : this.#text + part;
   }
 
   #takeItem(number: number): InputLine {
-    const bytes = Buffer.concat(this.#parts);
-    const isTooLong = this.#bytes > MAX_LINE_BYTES;
-    this.#parts = [];
-    this.#bytes = 0;
+    const text = this.#text;
+    const isTooLong = this.#length > MAX_LINE_LENGTH;
+    this.#text = '';
+    this.#length = 0;
     this.#itemLine = undefined;
     this.#hasItems = true;
-    if (isTooLong) return { number, text: undefined, problem: `longer than ${MAX_LINE_BYTES} bytes` };
-    if (!isUtf8(bytes)) return { number, text: undefined, problem: NOT_UTF_8 };
-    return { number, text: bytes.toString() };
+    return isTooLong ? { number, text: undefined, problem: describeLongLine() } : { number, text };
   }
 }

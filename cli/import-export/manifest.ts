@@ -5,6 +5,7 @@
  */
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { isJson, isRecord } from '../../src/model/base/is-json.ts';
+import { decodeLeniently } from '../../src/plumbing/decode-text.ts';
 
 const FORMAT_VERSION = 1;
 const HEADER_START = '{"rumeurExport":';
@@ -27,11 +28,10 @@ export function formatHeader(policies: BucketPolicies): string {
 export const formatTrailer = (records: number): string =>
   `${JSON.stringify({ rumeurExportEnd: true, records })}\n`;
 
-/** The number of bytes that `startsWithHeader` needs, including three for a possible byte order mark. */
-export const HEADER_PEEK_BYTES = HEADER_START.length + 3;
+/** The number of bytes that `startsWithHeader` needs, even for UTF-16 with its byte order mark. */
+export const HEADER_PEEK_BYTES = 2 * (HEADER_START.length + 1);
 
-export const startsWithHeader = (head: Uint8Array): boolean =>
-  new TextDecoder().decode(head).startsWith(HEADER_START);
+export const startsWithHeader = (head: Uint8Array): boolean => decodeLeniently(head).startsWith(HEADER_START);
 
 export const createIncompleteError = (cause: string): RumeurError =>
   new RumeurError('VALUE_INVALID', `the export is incomplete: ${cause}`, {

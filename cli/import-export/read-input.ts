@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { type CsvOptions, CsvReader } from './csv-reader.ts';
-import { Transcoder, UTF_8 } from './encodings.ts';
+import { decodeChunks } from './decode-chunks.ts';
 import { isTabular, readChunks } from './files.ts';
 import { JsonSplitter } from './json-splitter.ts';
 import { type KeyField, parsePlainRecord } from './key-field.ts';
@@ -12,8 +12,8 @@ type Entries = Iterable<ParsedRecord | ExportManifest>;
 
 export interface InputOptions extends CsvOptions {
   readonly file: string;
-  /** A result of `detectEncoding`. The default is UTF-8. */
-  readonly encoding?: string;
+  /** The encoding of a file without a byte order mark. The default is UTF-8. */
+  readonly encoding?: string | undefined;
   /** Present if the file has plain records. */
   readonly keyField: KeyField | undefined;
 }
@@ -26,7 +26,7 @@ export interface InputChunk {
 
 /** Parses one format. Each method returns the records that are complete. */
 interface RecordReader {
-  push(chunk: Uint8Array): Entries;
+  push(chunk: string): Entries;
   end(): Entries;
 }
 
@@ -37,17 +37,14 @@ interface RecordReader {
  */
 export async function* readInput(
   options: InputOptions,
-  chunks: AsyncIterable<Uint8Array> = readChunks(options.file),
+  chunks = readChunks(options.file),
 ): AsyncGenerator<InputChunk> {
   const reader = createReader(options);
-  const { encoding = UTF_8 } = options;
-  const transcoder = encoding === UTF_8 ? undefined : new Transcoder(encoding);
   let position = 0;
-  for await (const chunk of chunks) {
-    position += chunk.length;
-    yield { entries: reader.push(transcoder?.push(chunk) ?? chunk), position };
+  for await (const chunk of decodeChunks(chunks, options.encoding)) {
+    position = chunk.position;
+    yield { entries: reader.push(chunk.text), position };
   }
-  if (transcoder) yield { entries: reader.push(transcoder.end()), position };
   yield { entries: reader.end(), position };
 }
 

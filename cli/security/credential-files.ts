@@ -4,6 +4,7 @@ import { RumeurError } from '../../src/model/base/errors.ts';
 import type { Config } from '../../src/config/config.ts';
 import { getKeyFilePaths } from '../../src/security/key-files.ts';
 import { getErrorCode } from '../../src/storage/disk-errors.ts';
+import { decodeLeniently } from '../../src/plumbing/decode-text.ts';
 
 /**
  * Reads the admin token from the peer's data directory.
@@ -67,7 +68,7 @@ function explainMissingFile({ name, dataDir, tls }: Config, path: string, cause:
 
 function readPeerFile(config: Config, path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeLeniently(readFileSync(path));
   } catch (cause) {
     if (getErrorCode(cause) === 'ENOENT') throw explainMissingFile(config, path, cause);
     throw new RumeurError(
@@ -87,7 +88,7 @@ function readPeerFile(config: Config, path: string): string {
  */
 function readOptionFile(option: string, path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeLeniently(readFileSync(path));
   } catch (cause) {
     throw new RumeurError(
       'ARGUMENT_INVALID',

@@ -38,9 +38,13 @@ export function formatValue(value: unknown): string {
   if (value === undefined) return 'nothing';
   if (typeof value === 'number' || typeof value === 'bigint') return String(value);
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
-  const text = JSON.stringify(value, (_name, field: unknown) =>
-    typeof field === 'string' ? hideCredentials(field) : field,
-  );
+  let fields = 0;
+  const text = JSON.stringify(value, (_name, field: unknown) => {
+    // Each field takes a character, so later ones are not shown. Deep nesting would overflow the stack.
+    fields++;
+    if (fields > MAX_SHOWN_CHARS + 1) return null;
+    return typeof field === 'string' ? hideCredentials(field) : field;
+  });
   return text.length <= MAX_SHOWN_CHARS ? text : `${text.slice(0, MAX_SHOWN_CHARS)}...`;
 }
 
@@ -103,6 +107,7 @@ function describeUnknownField(name: string, fieldNames: readonly string[]): stri
     : `unknown field; valid fields: ${fieldNames.join(', ')}`;
 }
 
+const MAX_SHOWN_PROBLEMS = 20;
 const HINT = 'docs/reference/config.md lists every field';
 
 /**
@@ -110,8 +115,10 @@ const HINT = 'docs/reference/config.md lists every field';
  * @param source the name of the file, or a description of where the config came from
  */
 export function configError(source: string, problems: readonly ConfigProblem[]): RumeurError {
-  const lines = problems.map(({ path, text }) => (path.length === 0 ? text : `${formatPath(path)}: ${text}`));
-  if (lines.length !== 1) lines.unshift(`${lines.length} problems`);
+  const shown = problems.slice(0, MAX_SHOWN_PROBLEMS);
+  const lines = shown.map(({ path, text }) => (path.length === 0 ? text : `${formatPath(path)}: ${text}`));
+  if (problems.length !== 1) lines.unshift(`${problems.length} problems`);
+  if (problems.length > shown.length) lines.push(`and ${problems.length - shown.length} more`);
   const summary = lines.join('\n  ');
   const hint = problems.find((problem) => problem.hint !== undefined)?.hint ?? HINT;
   return new RumeurError('CONFIG_INVALID', `${source}: ${summary}`, { hint });

@@ -1,10 +1,8 @@
 import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
-import { type ConfigProblem, findSection } from './config-errors.ts';
+import { type ConfigProblem, findSection, formatValue } from './config-errors.ts';
 import { configSchema } from './schema.ts';
-
-/** The shape of `process.env`. */
-export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
+import { type EnvironmentVariables, findMarkedVariables } from './variable-names.ts';
 
 type Schema = z.core.JSONSchema.BaseSchema;
 type Path = readonly PropertyKey[];
@@ -64,8 +62,9 @@ export class EnvironmentOverrides {
   /** One message for each other unknown variable that looks like a typo. The rest are ignored. */
   readonly warnings: string[] = [];
 
-  /** Set `isOnlySource` if there is no config file. */
-  constructor(variables: EnvironmentVariables, { isOnlySource }: { readonly isOnlySource: boolean }) {
+  /** Set `isOnlySource` if there is no config file. @throws RumeurError `CONFIG_INVALID` */
+  constructor(environment: EnvironmentVariables, { isOnlySource }: { readonly isOnlySource: boolean }) {
+    const variables = { ...environment, ...findMarkedVariables(environment) };
     this.#isOnlySource = isOnlySource;
     // Maps each `RUMEUR_` name to the variable that sets it: the name itself, or an alias such as `PORT`.
     const found = new Map<string, string>();
@@ -83,11 +82,7 @@ export class EnvironmentOverrides {
     for (const [name, variable] of found) {
       const field = fields.get(name);
       if (field) {
-        this.#overrides.push({
-          ...field,
-          variable,
-          value: parseValue(variables[variable] ?? '', field.schema),
-        });
+        this.#addOverride(field, variable, variables[variable] ?? '');
         continue;
       }
       const intended = findIntendedVariable(name, [...fields.keys(), ...CLI_VARIABLES]);
@@ -97,6 +92,16 @@ export class EnvironmentOverrides {
       } else if (intended) {
         this.warnings.push(`ignoring the unknown variable ${name}${suggestion}`);
       }
+    }
+  }
+
+  #addOverride({ path, schema }: Field, variable: string, rawText: string): void {
+    const text = unwrap(rawText);
+    this.#overrides.push({ path, variable, value: parseValue(text, schema) });
+    // Each spelling is another directory, and either may hold the peer's data.
+    if (path[0] === 'dataDir' && text !== rawText) {
+      const problem = `found ${formatValue(rawText)}, expected a path without quotes or spaces around it`;
+      this.problems.push({ path: [variable], text: problem });
     }
   }
 
@@ -125,7 +130,7 @@ export class EnvironmentOverrides {
 }
 
 const isConfigVariable = (name: string, text: string): boolean =>
-  name.startsWith(PREFIX) &&
+  name.toUpperCase().startsWith(PREFIX) &&
   !CLI_VARIABLES.includes(name) &&
   !KUBERNETES_SERVICE_VARIABLE.test(name) &&
   !SERVICE_URL.test(text);
@@ -174,11 +179,17 @@ function listFields({ properties = {} }: Schema, parent: Path = []): [variable: 
   });
 }
 
+/** `docker run --env-file` keeps the spaces and quotes around a value, and a shell keeps the CR of a CR LF. */
+const unwrap = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/s, '$2');
+
 /**
  * Converts a variable's text to the field's type. Invalid text is returned unchanged, so that schema
  * validation reports it.
  */
-function parseValue(text: string, { type, items }: Schema): unknown {
+function parseValue(text: string, schema: Schema): unknown {
+  const { type, items } = schema;
+  const choice = listChoices(schema).find((value) => String(value).toLowerCase() === text.toLowerCase());
+  if (choice !== undefined) return choice;
   if (type === 'string') return text;
   if (type === 'array') {
     const parts = text.split(',').map((part) => part.trim());
@@ -190,6 +201,11 @@ function parseValue(text: string, { type, items }: Schema): unknown {
   } catch {
     return text;
   }
+}
+
+/** Lists the values of a field that are words, such as `true` or `memory`. */
+function listChoices({ type, enum: values = [], anyOf = [] }: Schema): unknown[] {
+  return type === 'boolean' ? [true, false] : [...values, ...anyOf.flatMap(listChoices)];
 }
 
 /** Returns a copy of a config with one field set. */

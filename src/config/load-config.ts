@@ -5,10 +5,12 @@ import { isUrl } from '../model/base/address-checks.ts';
 import { RumeurError } from '../model/base/errors.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import { parseConfig, type Config, type ConfigInput } from './config.ts';
-import { EnvironmentOverrides, type EnvironmentVariables } from './environment.ts';
+import { EnvironmentOverrides } from './environment.ts';
+import type { EnvironmentVariables } from './variable-names.ts';
 import { checkPath } from './check-path.ts';
 import { parseConfigText } from './parse-config-text.ts';
 import { toPeerName } from './to-peer-name.ts';
+import { decodeText } from '../plumbing/decode-text.ts';
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 export const MAX_CONFIG_BYTES = 1_048_576;
@@ -161,8 +163,7 @@ async function resolvePaths(config: Config, base: string): Promise<Config> {
 async function readText(path: string): Promise<string> {
   const bytes = await readBytes(path);
   try {
-    // A byte order mark is tolerated: the decoder drops it.
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    return decodeText(bytes);
   } catch (cause) {
     throw new RumeurError('CONFIG_INVALID', `${path}: not UTF-8`, { cause, hint: 'save it as UTF-8' });
   }

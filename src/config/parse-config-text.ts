@@ -1,5 +1,7 @@
 /* eslint-disable rumeur/no-error-text -- `JSON.parse` states the place of an error only in its message. */
 import { RumeurError } from '../model/base/errors.ts';
+import { findDuplicate } from '../model/base/json-text.ts';
+import { formatValue } from './config-errors.ts';
 
 /** Most syntax errors of V8 have this form. */
 const WITH_POSITION = /^(?<problem>.*?)(?: in JSON)? at position (?<position>\d+)/s;
@@ -11,6 +13,15 @@ const WITH_QUOTE = 'is not valid JSON';
  * @throws RumeurError `CONFIG_INVALID`, with the line and the column
  */
 export function parseConfigText(text: string, source: string): unknown {
+  const config = parseJson(text, source);
+  // `JSON.parse` would keep only the last one.
+  const duplicate = findDuplicate(text);
+  if (!duplicate) return config;
+  const problem = `${formatPlace(text, duplicate.position)}: ${formatValue(duplicate.name)} occurs twice`;
+  throw new RumeurError('CONFIG_INVALID', `${source}: ${problem}`, { hint: 'merge the two into one field' });
+}
+
+function parseJson(text: string, source: string): unknown {
   try {
     return JSON.parse(text);
   } catch (thrown) {

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { unescape as unescapePercent } from 'node:querystring';
 import type { WriteError } from '../contract/schemas/shared-reply-fields.ts';
 import { ERROR_CODES, RumeurError, toRumeurError } from '../model/base/errors.ts';
+import { decodeLeniently } from '../plumbing/decode-text.ts';
 
 const MAX_MESSAGE_CHARACTERS = 1000;
 /** A secret file that keeps changing must not grow the list without limit. */
@@ -38,7 +39,7 @@ export class SecretFilter {
   }
 
   readonly read = async (path: string): Promise<string> => {
-    const text = await readFile(path, 'utf8').catch((cause: unknown) => {
+    const text = await readFile(path).then(decodeLeniently, (cause: unknown) => {
       const message = `cannot read a secret of the connector: ${toRumeurError(cause).message}`;
       throw new RumeurError('CONFIG_INVALID', message, {
         hint: 'check the path and the permissions of the file',

@@ -9,6 +9,7 @@ import { MAX_SECRETS } from '../protocol/peer-authentication.ts';
 import type { Config } from '../config/config.ts';
 import { getKeyFilePaths, readIfExists, writeAtomically } from './key-files.ts';
 import { ensureOwnCertificate } from './ensure-own-certificate.ts';
+import { decodeLeniently } from '../plumbing/decode-text.ts';
 
 /**
  * How often the credential files are reread. They are polled because a file watcher would miss the symlink
@@ -160,7 +161,7 @@ export async function readConfiguredFile(
   path: string | undefined,
 ): Promise<string | undefined> {
   try {
-    return path === undefined ? undefined : await readFile(path, 'utf8');
+    return path === undefined ? undefined : decodeLeniently(await readFile(path));
   } catch (cause) {
     throw new RumeurError('CONFIG_INVALID', `${field}: cannot read ${path} (${getErrorCode(cause)})`, {
       cause,

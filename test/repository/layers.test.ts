@@ -19,7 +19,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   protocol: ['model'],
   replica: ['model', 'protocol'],
   storage: ['model', 'protocol', 'replica'],
-  config: ['model', 'protocol', 'contract/connectors/definition'],
+  config: ['model', 'protocol', 'contract/connectors/definition', 'plumbing/decode-text'],
   net: ['model', 'protocol', 'config', 'plumbing/host-lookup'],
   security: [
     'model',
@@ -27,6 +27,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'config',
     'net',
+    'plumbing/decode-text',
     'plumbing/host-lookup',
     'replica/core/inputs-and-effects',
   ],

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
 import type { SinkTlsFiles } from '../../contract/connectors/sink-options.ts';
 import { stripBrackets } from '../../model/base/host-formats.ts';
+import { decodeLeniently } from '../../plumbing/decode-text.ts';
 
 const TLS_PROTOCOLS = ['https:', 'rediss:', 'tls:'];
 
@@ -71,7 +72,7 @@ export async function readTlsOptions(
  * @throws `CONFIG_INVALID`
  */
 export const readPem = (path: string): Promise<string> =>
-  readFile(path, 'utf8').catch((cause: unknown) => {
+  readFile(path).then(decodeLeniently, (cause: unknown) => {
     throw new RumeurError('CONFIG_INVALID', `cannot read a TLS file: ${toRumeurError(cause).message}`, {
       hint: 'check the path and the permissions of the file',
       cause,

@@ -90,7 +90,12 @@ export function validateAndCompact(text: string): string {
 }
 
 /** Returns the first name that occurs twice in one object, at any depth. */
-export function findDuplicateName(json: string): string | undefined {
+export const findDuplicateName = (json: string): string | undefined => findDuplicate(json)?.name;
+
+/** Like `findDuplicateName`, with the position of the second occurrence. */
+export function findDuplicate(
+  json: string,
+): { readonly name: string; readonly position: number } | undefined {
   const namesOfOpenObjects: Set<string>[] = [];
   let lastStringBegin = 0;
   for (let i = 0; i < json.length; i++) {
@@ -105,7 +110,7 @@ export function findDuplicateName(json: string): string | undefined {
     } else if (char === ':') {
       const name = readString(json, lastStringBegin);
       const names = namesOfOpenObjects.at(-1);
-      if (names?.has(name)) return name;
+      if (names?.has(name)) return { name, position: lastStringBegin };
       names?.add(name);
     }
   }

@@ -161,7 +161,7 @@ describe('import and export', () => {
   });
 
   test.each([
-    ['csv', 'csv', 'id,zip,note\n1,01234,"a, ""b""\nc"\n2,,é\n'],
+    ['csv', 'csv', '\uFEFFid,zip,note\r\n1,01234,"a, ""b""\nc"\r\n2,,é\r\n3,-1,\'=1+1\r\n'],
     ['array', 'json', '[\n{"id":1,"price":1.10},\n{"id":"b","tags":["x"]}\n]\n'],
   ])('export returns the %s file that import has read', async (bucket, extension, text) => {
     const options = ['--key', 'id', '--prefix', 'city:', '--bucket', bucket];
@@ -176,7 +176,7 @@ describe('import and export', () => {
   });
 
   test.each([
-    ['csv', 'id,item\n7,tea\n'],
+    ['csv', '\uFEFFid,item\r\n7,tea\r\n'],
     ['ndjson', '{"id":"7","item":"tea"}\n'],
   ])('export adds the key to a record that lacks its field, in a %s file', async (extension, text) => {
     await run('set', 'order:7', '{"item":"tea"}');
@@ -189,8 +189,13 @@ describe('import and export', () => {
   test('converts an encoding, warns once, and writes nothing if the encoding is wrong', async () => {
     const file = path('encoded.tsv');
     const args = ['import', file, '--key', 'id', '--encoding', 'latin1', '--bucket', 'encoded'];
-    await writeFile(file, 'id\ta\nwrong\té\n');
-    expect((await run(...args)).stderr).toContain('omit --encoding');
+    await writeFile(
+      file,
+      `id\ta\n${'wrong\t'.padEnd(999, 'x').concat('\n').repeat(300)}wrong\té\n`,
+      'latin1',
+    );
+    const wrong = await run('import', file, '--key', 'id', '--bucket', 'encoded');
+    expect(wrong.stderr).toMatch(/line 302 is not valid utf-8.*--encoding/);
     await writeFile(file, 'id\ta\tb\n1\t"é\n', 'latin1');
     const { stderr } = await run(...args, '--quoting', 'none');
     expect(stderr.match(/warning/g)).toHaveLength(1);

@@ -158,7 +158,7 @@ describe('an undeletable temporary file', () => {
   });
 
   test('does not fail a sort of keys', () => {
-    refusal.names = /rumeur-keys/;
+    refusal.names = /rumeur-pages/;
     const sorter = new KeySorter(1);
     expect(() => sorter.add('k')).not.toThrow();
     sorter.close();

@@ -1,13 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { Buffer } from 'node:buffer';
 import fc from '../../tools/properties.ts';
 import { LineSplitter, type InputLine } from '../../../cli/import-export/line-splitter.ts';
 
-function split(chunks: readonly (string | Uint8Array)[], maxBytes?: number): InputLine[] {
-  const splitter = new LineSplitter(maxBytes);
-  const lines = chunks.flatMap((chunk) =>
-    splitter.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk),
-  );
+function split(chunks: readonly string[], maxLength?: number): InputLine[] {
+  const splitter = new LineSplitter(maxLength);
+  const lines = chunks.flatMap((chunk) => splitter.push(chunk));
   return [...lines, ...splitter.end()];
 }
 
@@ -29,21 +26,10 @@ describe('LineSplitter', () => {
     expect(texts(split(['a\u2028b\u0085c\u000bd\n']))).toEqual([[1, 'a\u2028b\u0085c\u000bd']]);
   });
 
-  test('removes a byte order mark only at the start of the input', () => {
+  test('removes a byte order mark at the start of each line', () => {
     expect(texts(split(['\uFEFFa\n\uFEFFb']))).toEqual([
       [1, 'a'],
-      [2, '\uFEFFb'],
-    ]);
-  });
-
-  test('reports a line that is not UTF-8 and keeps the other lines', () => {
-    const bytes = Buffer.concat([Buffer.from('a\nb\n'), Buffer.of(0xc3, 0x28, 0x0a), Buffer.from('é\nd')]);
-    expect(texts(split([bytes]))).toEqual([
-      [1, 'a'],
       [2, 'b'],
-      [3, expect.stringMatching(/^not UTF-8.*--encoding/)],
-      [4, 'é'],
-      [5, 'd'],
     ]);
   });
 
@@ -51,7 +37,7 @@ describe('LineSplitter', () => {
     const lines = split(['short\n', 'x'.repeat(8), 'y'.repeat(8), 'z\nnext\n'], 10);
     expect(texts(lines)).toEqual([
       [1, 'short'],
-      [2, 'longer than 10 bytes'],
+      [2, 'longer than 10 characters'],
       [3, 'next'],
     ]);
   });
@@ -59,14 +45,14 @@ describe('LineSplitter', () => {
   test('returns the same lines for any chunk boundaries', async () => {
     await fc.assert(
       fc.property(fc.array(fc.string({ unit: 'grapheme' })), fc.array(fc.nat(40)), (parts, cuts) => {
-        const bytes = Buffer.from(parts.join('\n'));
-        const chunks: Uint8Array[] = [];
+        const text = parts.join('\n');
+        const chunks: string[] = [];
         let from = 0;
         for (const cut of cuts) {
-          chunks.push(bytes.subarray(from, from + cut));
+          chunks.push(text.slice(from, from + cut));
           from += cut;
         }
-        expect(split([...chunks, bytes.subarray(from)])).toEqual(split([bytes]));
+        expect(split([...chunks, text.slice(from)])).toEqual(split([text]));
       }),
     );
   });

@@ -1,44 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { Readable } from 'node:stream';
 import Papa from 'papaparse';
 import { DuplicateKeys } from '../../../cli/import-export/duplicate-keys.ts';
-import { detectEncoding } from '../../../cli/import-export/encodings.ts';
-import type { FileFormat } from '../../../cli/import-export/files.ts';
-import { createRecordFormatter } from '../../../cli/import-export/plain-records.ts';
-import { type InputOptions, readInput } from '../../../cli/import-export/read-input.ts';
 import fc, { anyCharacter } from '../../tools/properties.ts';
-
-/** Returns the records and the warnings. It fails if small chunks give another result than one large chunk. */
-async function read(
-  format: FileFormat,
-  content: string | Buffer,
-  keyName?: string,
-  options: Partial<InputOptions> = {},
-): Promise<unknown[]> {
-  const bytes = Buffer.from(content);
-  const readChunks = async (chunks: Uint8Array[]): Promise<unknown[]> => {
-    const results: unknown[] = [];
-    const keyField = keyName === undefined ? undefined : { name: keyName, prefix: '' };
-    const limits = { valueBytes: 1000, valueDepth: 10 };
-    const warn = (text: string) => results.push(text);
-    for await (const { entries } of readInput(
-      { file: 'input', format, keyField, limits, warn, ...options },
-      Readable.from(chunks),
-    )) {
-      results.push(...entries);
-    }
-    return results;
-  };
-  const whole = await readChunks([bytes]);
-  expect(await readChunks([...bytes].map((byte) => Uint8Array.of(byte)))).toEqual(whole);
-  return whole;
-}
-
-const problem = (number: number, key: string | undefined, text: string) => ({
-  number,
-  key,
-  problem: expect.stringContaining(text),
-});
+import { problem, read, row } from '../../tools/read-records.ts';
 
 describe('CSV', () => {
   test('handles a BOM, quoted line breaks, blank lines and mixed line ends', async () => {
@@ -72,14 +36,13 @@ describe('CSV', () => {
   });
 
   test('names each bad row, and the lines that a misplaced quote swallows', async () => {
-    const text = 'id,note\na\nb,1,2\n,empty\nc,"open\nd,"closed"\n\xe9,latin\ne,fine\n';
-    expect(await read('csv', Buffer.from(text, 'latin1'), 'id')).toEqual([
+    const text = 'id,note\na\nb,1,2\n,empty\nc,"open\nd,"closed"\ne,fine\n';
+    expect(await read('csv', text, 'id')).toEqual([
       problem(2, 'a', 'expected 2 fields, found 1'),
       problem(3, 'b', 'found 3'),
       problem(4, undefined, '"id" is empty'),
       problem(5, 'c', 'lines 5 to 6 were skipped'),
-      problem(7, '\uFFFD', 'not UTF-8'),
-      expect.objectContaining({ number: 8, value: '{"id":"e","note":"fine"}' }),
+      expect.objectContaining({ number: 7, value: '{"id":"e","note":"fine"}' }),
     ]);
   });
 
@@ -126,8 +89,6 @@ describe('CSV', () => {
   });
 });
 
-const row = (fields: object) => expect.objectContaining({ value: JSON.stringify(fields) });
-
 describe('quoting', () => {
   const toTsv = (titles: string[]): string =>
     `id\ttitle\n${titles.map((title, i) => `${i}\t${title}\r\n`).join('')}`;
@@ -170,39 +131,15 @@ describe('quoting', () => {
   });
 });
 
-describe.each(['csv', 'tsv'] as const)('an export as %s', (format) => {
-  const createFormatter = (name: string) =>
-    createRecordFormatter({ format, keyField: { name, prefix: '' }, warn: () => undefined });
-
-  test('is read back without options, even if a value contains rows', async () => {
-    const unit = fc.constantFrom('a', '"', ',', '\t', '\r', '\n', ' ', '\n1,b,c', '\n1\tb');
-    const cell = fc.string({ unit, maxLength: 4 });
-    const record = fc.record({ a: cell, id: cell.filter((id) => id !== ''), b: cell });
-    const property = fc.property(fc.array(record, { minLength: 1, maxLength: 3 }), async (records) => {
-      const formatter = createFormatter('id');
-      const lines = records.map((each) => formatter.format(each.id, JSON.stringify(each)));
-      expect(await read(format, lines.join(''), 'id')).toEqual(records.map(row));
-    });
-    await fc.assert(property, { numRuns: 30, examples: [[[{ a: '', id: '0', b: 'x\n1,b,c\td' }]]] });
-  });
-
-  test.each([
-    ['a.b', '{"a":{"b":"7"}}'],
-    ['_id', '{"_id":{"$oid":"7"}}'],
-  ])('is refused if no column would have the key %s', (name, value) => {
-    expect(() => createFormatter(name).format('7', value)).toThrow('nested');
-  });
-});
-
 describe('short rows', () => {
   const text = 'id,a,b\n1,x\n2,y\n3\n';
   const padded = [row({ id: '1', a: 'x', b: '' }), row({ id: '2', a: 'y', b: '' })];
 
   test('get empty fields and one warning, unless they have no delimiter', async () => {
     expect(await read('csv', text, 'id')).toEqual([
+      expect.stringMatching(/^line 2: .*2 rows/),
       ...padded,
       problem(4, '3', '--allow-short-rows'),
-      expect.stringMatching(/^line 2: .*2 rows/),
     ]);
   });
 
@@ -217,8 +154,7 @@ describe('short rows', () => {
 });
 
 describe('encodings', () => {
-  const readAs = async (label: string | undefined, bytes: Buffer) =>
-    read('csv', bytes, 'id', { encoding: detectEncoding(bytes, label) });
+  const readAs = (encoding: string | undefined, bytes: Buffer) => read('csv', bytes, 'id', { encoding });
   const toBytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
   test.each([
@@ -231,12 +167,17 @@ describe('encodings', () => {
   });
 
   test.each([
-    [undefined, 'the first line is not UTF-8', 'id,ann\xe9e\n1,2\n'],
-    [undefined, '"utf-32le" is not supported', '\xff\xfe\0\0'],
-    ['latin1', 'the input is UTF-8', 'id\n\xc3\xa9\n'],
+    [undefined, 'line 1 is not valid utf-8', 'id,ann\xe9e\n1,2\n'],
+    [undefined, 'line 3 is not valid utf-8', 'id\n\xc3\xa9\n\xe9t\n'],
+    ['utf-32', '"utf-32" is not supported', 'id\n'],
     ['shift_jis', 'not valid shift_jis', 'id\n\x83'],
   ])('the label %s fails with: %s', async (label, message, text) => {
     await expect(readAs(label, toBytes(text))).rejects.toThrow(message);
+  });
+
+  test.each(['json', 'ndjson'] as const)('%s can be two joined files in UTF-16', async (format) => {
+    const bytes = Buffer.from('\uFEFF{"id":"é"}\r\n\uFEFF{"id":"\uFFFD"}\r\n', 'utf16le');
+    expect(await read(format, bytes, 'id')).toEqual([row({ id: 'é' }), row({ id: '\uFFFD' })]);
   });
 });
 

@@ -17,6 +17,24 @@ function describeThrown(action: () => unknown): string {
 }
 
 describe('configFromEnv', () => {
+  test('reads the variables of an env file as people save it', () => {
+    const config = configFromEnv({
+      '\uFEFFRUMEUR_PORT': '"3001"',
+      RUMEUR_NAME: 'shop\r',
+      RUMEUR_TEMPORARY: 'TRUE',
+      RUMEUR_LOG_LEVEL: ' Warn ',
+    });
+    expect(config).toEqual({ port: 3001, name: 'shop', temporary: true, log: { level: 'warn' } });
+  });
+
+  test.each([
+    ['\uFFFD\uFFFDR', '', 'an env file in UTF-16'],
+    ['RUMEUR_DATA_DIR', '/data\r', 'without quotes or spaces'],
+    ['rumeur_security_mode', 'required', 'did you mean RUMEUR_SECURITY_MODE?'],
+  ])('refuses the variable %j with the value %j', (name, value, message) => {
+    expect(describeThrown(() => configFromEnv({ PORT: '1', [name]: value }))).toContain(message);
+  });
+
   test('reads every type of field from the variable named after its path', () => {
     const config = configFromEnv({
       RUMEUR_PORT: '3001',

@@ -38,6 +38,28 @@ describe('loadConfig with a file', () => {
     expect((await loadConfig(absolute, '/')).dataDir).toBe(join(folder, 'x'));
   });
 
+  test('reads UTF-16 with a byte order mark, in both byte orders', async () => {
+    const bytes = Buffer.from('\uFEFF{ "port": 7 }\r\n', 'utf16le');
+    expect((await loadConfig(await createFile('little.json', bytes))).port).toBe(7);
+    expect((await loadConfig(await createFile('big.json', bytes.swap16()))).port).toBe(7);
+  });
+
+  test('refuses a field that occurs twice, and names its line', async () => {
+    const path = await createFile('a.json', '{ "port": 1, "buckets": { "a": {} },\n"buckets": {} }');
+    await expect(loadConfig(path)).rejects.toThrow('line 2, column 1: "buckets" occurs twice');
+  });
+
+  test('names a field that is nested too deeply to print', async () => {
+    const path = await createFile('a.json', `{"port":1,"labels":${'['.repeat(50_000)}${']'.repeat(50_000)}}`);
+    await expect(loadConfig(path)).rejects.toThrow('labels: found [[[');
+  });
+
+  test('lists only the first problems of a data file', async () => {
+    const fields = Array.from({ length: 100 }, (_, i) => `"user${i}":1`);
+    const path = await createFile('a.json', `{"port":1,${fields.join()}}`);
+    await expect(loadConfig(path)).rejects.toThrow(/100 problems(\n.*){20}\n {2}and 80 more$/);
+  });
+
   test('accepts a byte order mark, and replaces invalid name characters with dashes', async () => {
     const path = await createFile('my peer.JSON', '\uFEFF{ "port": 1 }');
     expect((await loadConfig(path)).name).toBe('my-peer');
