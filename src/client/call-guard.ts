@@ -28,23 +28,7 @@ import { isRecord } from '../model/base/is-json.ts';
 import { selectDefaults } from '../contract/operations/select-defaults.ts';
 import { findPrefixAccess, listCallKeys } from '../contract/operations/call-keys.ts';
 import { CallOrder, type KeyAccess } from '../contract/operations/call-order.ts';
-
-/**
- * Wire protocol options that library users must not set, either because they change the shape of a result, or
- * because the facade sets them itself.
- */
-const RESERVED_OPTIONS = new Set([
-  'raw',
-  'siblings',
-  'conflicts',
-  'maxValueBytes',
-  'id',
-  'waitedMs',
-  'restores',
-  'purpose',
-  'base',
-  'session',
-]);
+import { type Method, RESERVED_OPTIONS, restateError } from './restate-error.ts';
 
 /**
  * The arguments of a call. Pass a function instead of an array if building them can throw or is asynchronous.
@@ -194,7 +178,7 @@ export class CallGuard {
       this.lifetime.check();
       return Promise.resolve(action());
     } catch (thrown) {
-      return Promise.reject(toRumeurError(thrown));
+      return Promise.reject(restateError(toRumeurError(thrown)));
     }
   }
 
@@ -207,6 +191,7 @@ export class CallGuard {
     options: (CallOptions<N> & StreamOptions) | undefined,
     toItem: (item: ItemOf<N, 'stored'>) => MaybePromise<T>,
     ownOptions?: OptionsOf<N>,
+    method?: Method,
   ): AsyncStream<T> & { ready: Promise<void> } {
     let started: Promise<unknown> | undefined;
     const open = (): AsyncIterator<StreamItem, unknown> => {
@@ -216,15 +201,13 @@ export class CallGuard {
         throw invalidArgument('option "onStatus" must be a function');
       }
       const sentOptions = options?.onStatus ? { ...options, onStatus: undefined } : options;
-      const source: StreamSource = this.invoker.stream(
-        name,
-        args,
-        this.prepareOptions(sentOptions, ownOptions),
+      const source = this.#openSource(name, args, this.prepareOptions(sentOptions, ownOptions), method);
+      started = Promise.resolve(source.started).then(
+        (error) => error && rethrow(restateError(error, method)),
       );
-      started = Promise.resolve(source.started).then((error) => error && rethrow(error));
       const removeListener = this.lifetime.onClose(() => source.end());
       return {
-        next: () => readItem(source, onStatus),
+        next: () => readItem(source, onStatus, method),
         return: async () => {
           removeListener();
           await source.return();
@@ -239,6 +222,19 @@ export class CallGuard {
     // The first read reports the same error, so the caller need not await `ready`.
     ready.catch(() => undefined);
     return Object.assign(stream, { ready });
+  }
+
+  #openSource<N extends StreamName>(
+    name: N,
+    args: ArgsOf<N>,
+    options: unknown,
+    method?: Method,
+  ): StreamSource {
+    try {
+      return this.invoker.stream(name, args, options);
+    } catch (error) {
+      throw restateError(error, method);
+    }
   }
 
   #warnOfGap(status: StreamStatus): void {
@@ -277,9 +273,15 @@ export class CallGuard {
 async function readItem(
   source: StreamSource,
   onStatus: NonNullable<StreamOptions['onStatus']>,
+  method: Method | undefined,
 ): Promise<IteratorResult<StreamItem, unknown>> {
   for (;;) {
-    const result = await source.next();
+    let result: IteratorResult<StreamItem, unknown>;
+    try {
+      result = await source.next();
+    } catch (error) {
+      throw restateError(error, method);
+    }
     if (result.done || !('status' in result.value)) return result;
     const { status, cause } = result.value;
     onStatus(status as StreamStatus, cause as RumeurError | undefined);
@@ -298,5 +300,5 @@ export function copyItem<T extends object>(item: T): T {
 const getValue = ({ value }: Reply): unknown => value;
 
 function rethrow(thrown: unknown): never {
-  throw toRumeurError(thrown);
+  throw restateError(toRumeurError(thrown));
 }

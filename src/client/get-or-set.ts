@@ -11,6 +11,7 @@ import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
 import { hashText } from '../model/base/session-token.ts';
 import { selectRows } from './sessions/select-rows.ts';
+import { restateError } from './restate-error.ts';
 import { CallGuard } from './call-guard.ts';
 import { requestLock } from './locks/request-lock.ts';
 import { type Load, LOADS } from './running-loads.ts';
@@ -25,6 +26,11 @@ type JoinLoad = (
   options: GetOrSetOptions,
   hasWaited?: boolean,
 ) => Promise<string | undefined>;
+
+const GET_OR_SET = {
+  usage: 'getOrSet(key, loader, options?)',
+  options: ['bucket', 'ttlMs', 'tags', 'lockBucket'],
+};
 
 const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
 const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value;
@@ -42,7 +48,12 @@ export function createGetOrSet(
     }
     // This read also validates the key and rejects unknown options.
     const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
-    const cached = await guard.call('get', [key], readOptions, toText);
+    let cached: string | undefined;
+    try {
+      cached = await guard.call('get', [key], readOptions, toText);
+    } catch (error) {
+      throw restateError(error, GET_OR_SET);
+    }
     const text = cached ?? (await joinLoad(key, loader, options));
     return (text && decode(key, text)) as T;
   };

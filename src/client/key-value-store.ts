@@ -37,6 +37,7 @@ import { isRecord } from '../model/base/is-json.ts';
 import type { ViewOptions } from '../contract/types/view.ts';
 import { View } from './live-view.ts';
 import { createPatch } from './patch.ts';
+import { rethrowFor } from './restate-error.ts';
 import { createTake } from './take.ts';
 
 /**
@@ -55,6 +56,9 @@ type Decoded<R, T> = { [K in keyof R]: K extends 'value' ? DecodedText<R[K], T> 
 type DecodedText<Text, T> = Text extends string ? T : Text;
 
 const READ_HINT = 'to see the value, read it without the schema';
+
+const rethrowForSiblings = rethrowFor({ usage: 'siblings(key, options?)', options: ['bucket'] });
+const CHANGES = { usage: 'changes(options?)' };
 
 const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
@@ -144,7 +148,7 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
         const rows = value.values.map((row) => decodeRow<T, typeof row>(schema, row, key));
         return andThen(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
       };
-      return guard.call('entry', [key], options, toSiblings, { siblings: true });
+      return guard.call('entry', [key], options, toSiblings, { siblings: true }).catch(rethrowForSiblings);
     },
     explain: <T>(key: string, options?: ReadOptions) =>
       guard.call('explain', [key], options, ({ value }) => {
@@ -155,7 +159,7 @@ export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): Ke
     view: <T>(options?: ViewOptions) => new View(guard, (key, text) => decode<T>(schema, key, text), options),
     changes<T>(options?: FeedOptions) {
       const start = options?.since === undefined ? { since: 'now' } : undefined;
-      return guard.stream('watch', [], options, toChange<T>, start);
+      return guard.stream('watch', [], options, toChange<T>, start, CHANGES);
     },
   };
 }

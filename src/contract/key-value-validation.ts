@@ -72,7 +72,10 @@ export function parseList(items: unknown, what: string): unknown[] {
   const list: unknown[] = [];
   for (const item of items as Iterable<unknown>) {
     if (list.length >= MAX_LIST) {
-      throw new RumeurError('TOO_LARGE', `at most ${MAX_LIST} ${what} are allowed in one call`, {
+      // Another iterable may be endless.
+      const count = Array.isArray(items) ? items.length : (items as Partial<Set<unknown>>).size;
+      const found = count === undefined ? '' : `, not ${count}`;
+      throw new RumeurError('TOO_LARGE', `at most ${MAX_LIST} ${what} are allowed in one call${found}`, {
         hint: 'split the list across several calls',
       });
     }

@@ -227,14 +227,28 @@ function describeSchema(schema: JsonSchema): string {
 
 /**
  * Formats a value for an error message. A short value of the expected type is quoted. For any other value,
- * only its type is shown.
+ * only its type or its size is shown.
  */
 function describeValue(schema: JsonSchema, value: unknown): string {
   if (typeof value === 'number') return String(value);
   if (isRecord(value) && isLongInteger(value)) return stringifyExactly(value);
-  if (!canQuote(schema, value)) return describeType(value);
-  const text = JSON.stringify(value);
-  return text.length <= MAX_QUOTED_LENGTH ? text : describeType(value);
+  const isList = Array.isArray(value) && allowsType(schema, 'array');
+  if (isList && value.length > (schema.maxItems ?? MAX_LIST)) return `${value.length} items`;
+  const text = canQuote(schema, value) ? JSON.stringify(value) : undefined;
+  if (text !== undefined && text.length <= MAX_QUOTED_LENGTH) return text;
+  if (isList) return describeList(value, schema.items?.maxLength);
+  return text === undefined ? describeType(value) : describeLength(value as string);
+}
+
+const describeLength = ({ length }: string): string => `a string of ${length} characters`;
+
+/** Names the first item that is no string of the right length, if the list should have only those. */
+function describeList(items: readonly unknown[], maxLength: number | undefined): string {
+  if (maxLength === undefined) return describeType(items);
+  const index = items.findIndex((item) => typeof item !== 'string' || item === '' || item.length > maxLength);
+  if (index < 0) return describeType(items);
+  const item = items[index];
+  return `a list whose item ${index} is ${typeof item === 'string' ? describeLength(item) : describeType(item)}`;
 }
 
 function canQuote(schema: JsonSchema, value: unknown): boolean {

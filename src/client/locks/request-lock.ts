@@ -8,6 +8,12 @@ import { LockAcquisition } from './lock-acquisition.ts';
 import { MAX_TIMER_MS } from '../../contract/limits.ts';
 import { createClosedError } from '../lifetime.ts';
 import { isRecord } from '../../model/base/is-json.ts';
+import { rethrowFor } from '../restate-error.ts';
+
+const rethrowForRequest = rethrowFor({
+  usage: 'request(name, options?, callback) or acquire(name, options?)',
+  options: ['bucket', 'mode', 'ifAvailable', 'timeoutMs', 'ttlMs'],
+});
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when
@@ -33,7 +39,10 @@ export async function requestLock(
   const client: LockClient = {
     retryMs: RETRY_MS,
     warn: (warning) => lifetime.onWarning(warning),
-    lock: (request) => guard.call('lock', [name], peerOptions, ({ value }) => value.fencingToken, request),
+    lock: (request) =>
+      guard
+        .call('lock', [name], peerOptions, ({ value }) => value.fencingToken, request)
+        .catch(rethrowForRequest),
     renew: (id) => guard.call('renewLock', [name], { bucket }, undefined, { id }),
     async unlock(id) {
       // This call bypasses the guard, because a closing database must still withdraw its requests.

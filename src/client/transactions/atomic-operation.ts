@@ -6,6 +6,9 @@ import { encodeFields } from '../patch.ts';
 import { discardLoads } from '../running-loads.ts';
 import { checkNoCallback } from '../refuse-callbacks.ts';
 import type { TransactionItem } from '../../contract/types/transactions.ts';
+import { rethrowFor } from '../restate-error.ts';
+
+const rethrowForCommit = rethrowFor({ usage: 'commit(options?)' });
 
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
 export function createAtomicOperation(guard: CallGuard): AtomicOperation {
@@ -33,7 +36,7 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
       for (const item of list) {
         if ('deleted' in item) discardLoads(guard, item, item.key);
       }
-      return guard.call('txn', [list], options);
+      return guard.call('txn', [list], options).catch(rethrowForCommit);
     },
   };
   return operation;

@@ -118,7 +118,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     ])('rejects %s with 1,001 %s', async (event, items, args) => {
       expect(await callForError(socket, event, ...args)).toMatchObject({
         code: 'TOO_LARGE',
-        message: `at most 1000 ${items} are allowed in one call`,
+        message: `at most 1000 ${items} are allowed in one call, not 1001`,
       });
     });
 
