@@ -249,13 +249,11 @@ const SAME_TIME_MS = 5_000;
 
 /**
  * Returns the duplicate links to close after `link` has completed its handshake. `others` are the existing
- * links to the same peer. Both peers choose the same links, regardless of the order in which they see the
- * handshakes complete.
+ * links to the same peer. One link always stays, regardless of the order in which the peers see the handshakes complete.
  * - Links to a previous process of the remote peer are closed.
- * - If both peers dialled at about the same time, an on-demand link is kept, because it may already carry a call.
- *   Between links of one kind, the link dialled by the lower peer id is kept.
- *   A link that has carried a call outranks both rules, because its reply must not be lost. If that call is
- *   in transit, each peer may close a different link. They then dial again, and the call is sent again.
+ * - If both peers dialled at about the same time, the peer with the lower id closes the link whose `hello` it
+ *   receives last. It has executed no call from that link, and a link that is in use never closes. The other peer
+ *   may see the opposite order, so it closes none.
  * - If they dialled at different times, the newer link is kept. A peer dials only when it has no link, so the
  *   older link must be half-open.
  * - If both links are outgoing, the older link is kept. If both are incoming, the remote peer closes one of
@@ -271,12 +269,9 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
     if (existing.hello?.session !== hello.session) {
       losers.push(existing.openedAt > link.openedAt ? link : existing);
     } else if (existing.direction !== link.direction) {
-      const keptDirection = self < hello.peer ? 'out' : 'in';
       const isLater = link.openedAt - existing.openedAt > SAME_TIME_MS;
-      const isSameKind = link.isOnDemand === existing.isOnDemand;
-      const isPreferred = isSameKind ? link.direction === keptDirection : link.isOnDemand;
-      const keepsNewLink = isLater || (isPreferred && !hasCarriedCall(existing));
-      losers.push(keepsNewLink ? existing : link);
+      if (isLater) losers.push(existing);
+      else if (self < hello.peer) losers.push(link);
     } else if (link.direction === 'out') {
       losers.push(link);
     }

@@ -369,6 +369,8 @@ export class Overlay implements Component {
       ...advice,
     });
     turn.close(link, message.reason);
+    // The remaining link must carry the gossip at once, but the transport reports the close later.
+    if (code === 'DUPLICATE') this.#onClosed(turn, link.id, reason);
   }
 
   #isUsualGoodbye(code: string): boolean {
@@ -403,7 +405,9 @@ export class Overlay implements Component {
     turn.emit({ kind: 'unlinked', link });
     const successor = findLink(this.#core, hello.peer);
     if (successor) {
-      turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
+      // The remote peer has ignored all that this peer sent on a duplicate.
+      const isOlder = successor.openedAt <= link.openedAt || link.goodbye === 'DUPLICATE';
+      turn.emit({ kind: 'resumed', link: successor, isOlder });
       return;
     }
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');

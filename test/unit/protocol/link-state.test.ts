@@ -52,7 +52,7 @@ function findKeptLinks(self: PeerId, links: readonly Link[]): Link[] {
 }
 
 describe('two links to one peer', () => {
-  test('both peers keep the same link, in any order of handshakes', async () => {
+  test('exactly one link stays, in any order of handshakes', async () => {
     const age = fc.constantFrom(0, 1, 40, 4_999, 5_001, 60_000);
     await fc.assert(
       fc.property(
@@ -76,22 +76,39 @@ describe('two links to one peer', () => {
             const order = isOrderOpposite && self === HIGH ? [...links].reverse() : links;
             return findKeptLinks(self, order).map((link) => links.indexOf(link));
           };
-          const keptByDialer = findKeptIndexes(firstDialer, firstListener);
-          const keptByListener = findKeptIndexes(firstListener, firstDialer);
-          expect(keptByDialer).toHaveLength(1);
-          // If one peer dialled twice, that peer closes one link and the other peer closes none.
-          if (isSameDialer) expect(keptByListener).toHaveLength(2);
-          else expect(keptByListener).toEqual(keptByDialer);
+          const keptByLow = findKeptIndexes(LOW, HIGH);
+          const keptByHigh = findKeptIndexes(HIGH, LOW);
+          expect(keptByLow.filter((index) => keptByHigh.includes(index))).toHaveLength(1);
         },
       ),
     );
   });
 
-  test('after simultaneous dials, the link from the lower peer id stays', () => {
+  test('after simultaneous dials, the peer with the lower id keeps its first link', () => {
     const mine = linkTo(HIGH, 'out', 0);
     const theirs = linkTo(HIGH, 'in', 10);
     expect(findKeptLinks(LOW, [mine, theirs])).toEqual([mine]);
-    expect(findKeptLinks(LOW, [theirs, mine])).toEqual([mine]);
+    expect(findKeptLinks(LOW, [theirs, mine])).toEqual([theirs]);
+  });
+
+  test('after simultaneous dials, a call in transit cannot make each peer close a different link', () => {
+    const listClosedDialers = (self: PeerId, remote: PeerId, first: PeerId, hasCall: boolean): PeerId[] => {
+      const dialers = first === LOW ? [LOW, HIGH] : [HIGH, LOW];
+      const links = dialers.map((dialer, index) => linkTo(remote, dialer === self ? 'out' : 'in', index));
+      if (hasCall) (links[0] as Link).calledAt = 0;
+      const kept = findKeptLinks(self, links);
+      return dialers.filter((_, index) => !kept.includes(links[index] as Link));
+    };
+    const view = fc.tuple(fc.constantFrom(LOW, HIGH), fc.boolean());
+    return fc.assert(
+      fc.property(view, view, (atLow, atHigh) => {
+        const closed = [
+          ...listClosedDialers(LOW, HIGH, ...atLow),
+          ...listClosedDialers(HIGH, LOW, ...atHigh),
+        ];
+        expect(new Set(closed).size).toBe(1);
+      }),
+    );
   });
 
   test('a much later dial replaces the first link, because the other peer must have lost that link', () => {

@@ -14,8 +14,9 @@ test.each([
   const subject = new TestReplica();
   const link = subject.connect('A');
   subject.handle({ kind: 'relay', link, payload: CALL });
-  if (message) subject.receive(link, message);
-  const { deliveries } = subject.handle({ kind: 'linkClosed', link, reason: 'closed' });
+  const atGoodbye = message && subject.receive(link, message);
+  const atClose = subject.handle({ kind: 'linkClosed', link, reason: 'closed' });
+  const deliveries = atGoodbye?.deliveries ?? atClose.deliveries;
   expect(deliveries).toContainEqual({ link, payload: null, canResend });
 });
 

@@ -134,35 +134,49 @@ describe('the handshake', () => {
 });
 
 describe('duplicate links', () => {
-  test.each([
-    ['Z', 'out'],
-    ['A', 'in'],
-  ] as const)(
-    'keeps the link dialled by the lower peer id when both peers dial at once (%s)',
-    (letter, stays) => {
-      for (const first of ['out', 'in'] as const) {
-        const subject = new TestReplica();
-        const links = { out: 0 as LinkId, in: 0 as LinkId };
-        const second = first === 'out' ? 'in' : 'out';
-        for (const direction of [first, second] as const) {
-          links[direction] = subject.connect(letter, { direction, url: A });
-        }
-        const closed = stays === 'out' ? 'in' : 'out';
-        expect(subject.closes).toEqual([links[closed]]);
-        expect(takeGoodbyeCodes(subject)).toEqual(['DUPLICATE']);
-        expect(listNeighbours(subject)).toEqual([letter]);
-        subject.clear();
-        subject.write(['k', 'v']);
-        expect(subject.sent('push', links[stays])).toHaveLength(1);
-      }
+  const DIRECTIONS = ['out', 'in'] as const;
+
+  function connectTwice(subject: TestReplica, letter: string, first: 'out' | 'in') {
+    const links = { out: 0 as LinkId, in: 0 as LinkId };
+    const second = first === 'out' ? 'in' : 'out';
+    for (const direction of [first, second] as const) {
+      links[direction] = subject.connect(letter, { direction, url: A });
+    }
+    return links;
+  }
+
+  test.each(DIRECTIONS)(
+    'the lower peer id keeps its first link when both dial at once (%s first)',
+    (first) => {
+      const subject = new TestReplica();
+      const links = connectTwice(subject, 'Z', first);
+      expect(subject.closes).toEqual([links[first === 'in' ? 'out' : 'in']]);
+      expect(takeGoodbyeCodes(subject)).toEqual(['DUPLICATE']);
+      expect(listNeighbours(subject)).toEqual(['Z']);
+      subject.clear();
+      subject.write(['k', 'v']);
+      expect(subject.sent('push', links[first])).toHaveLength(1);
     },
   );
 
+  test.each(DIRECTIONS)('the higher peer id uses the link that the other peer keeps (%s first)', (first) => {
+    for (const closed of DIRECTIONS) {
+      const subject = new TestReplica();
+      const links = connectTwice(subject, 'A', first);
+      expect(subject.closes).toEqual([]);
+      subject.receive(links[closed], { type: 'goodbye', code: 'DUPLICATE', reason: 'another stays' });
+      expect(listNeighbours(subject)).toEqual(['A']);
+      subject.clear();
+      subject.write(['k', 'v']);
+      expect(subject.sent('push', links[closed === 'in' ? 'out' : 'in'])).toHaveLength(1);
+    }
+  });
+
   test.each(['out', 'in'] as const)('keeps the link that has carried a call (%s)', (direction) => {
     const subject = new TestReplica();
-    const used = subject.connect('A', { direction, url: A });
+    const used = subject.connect('Z', { direction, url: A });
     subject.receive(used, { type: 'relay', payload: Uint8Array.of(1) });
-    const unused = subject.connect('A', { direction: direction === 'out' ? 'in' : 'out', url: A });
+    const unused = subject.connect('Z', { direction: direction === 'out' ? 'in' : 'out', url: A });
     expect(subject.closes).toEqual([unused]);
     expect(takeGoodbyeCodes(subject)).toEqual(['DUPLICATE']);
   });
@@ -212,7 +226,7 @@ describe('duplicate links', () => {
     subject.handle({ kind: 'linkClosed', link: younger, reason: 'duplicate' });
     expect(subject.sent('digest', older)).toHaveLength(1);
     subject.write(['m', 'x']);
-    expect(subject.sent('push', older)).toHaveLength(1);
+    expect(subject.sent('push', older)).toHaveLength(2);
     expect(subject.logEvents).not.toContain('disconnected');
   });
 
