@@ -39,6 +39,7 @@ import {
 import { dotToText } from '../../model/vector/dot.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import type { Engine } from '../../runtime/engine.ts';
+import { getRemainingMs } from '../call-waits.ts';
 import type { ReaderProvider } from '../kv/reads/reader-provider.ts';
 import type { WaitingCall, WaitingCalls } from '../waiting-calls.ts';
 import { measureEntries } from '../kv/reads/rows.ts';
@@ -58,7 +59,7 @@ const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */
 const MAX_DELETED_KEYS = 10_000;
 const RECOUNT_AFTER_MS = 5000;
-/** How long a write may wait to learn whether it fits. With the default cap, a count is at most 2 s away. */
+/** How long a write without `timeoutMs` may wait to learn whether it fits. With the default cap, a count is at most 2 s away. */
 const MAX_ROOM_WAIT_MS = 3000;
 
 /** A call of a subject, with its parsed arguments. */
@@ -126,7 +127,7 @@ export class SubjectStorage {
     const waiting = this.#waiting.get(call.caller.auth.callerId);
     if (waiting) {
       return this.#runAfter(
-        waiting.then(() => attempt),
+        waitUntil(getDeadline(call, attempt), waiting).then(() => attempt),
         call,
         start,
       );
@@ -188,7 +189,8 @@ export class SubjectStorage {
       if (isCopyCurrent) this.#checkPreconditions(write, bucket, ops);
       const exceeded = counted && findExceeded(counted, growth, this.#cap);
       if (exceeded) throw createCapError(exceeded, this.#cap[exceeded]);
-      return this.#runAfter(this.#share(write, this.#settle(area, bucket, attempt)), write, start);
+      const settled = this.#settle(area, bucket, attempt, getDeadline(write, attempt));
+      return this.#runAfter(this.#share(write, settled), write, start);
     }
     return this.#start(growths, callerId, bytes, start);
   }
@@ -345,9 +347,13 @@ export class SubjectStorage {
   }
 
   /** Waits until a count can tell whether a write fits. @throws `OVERLOADED`, or the error of a read barrier */
-  async #settle(area: StorageArea, bucket: BucketState, attempt: Attempt): Promise<Attempt> {
+  async #settle(
+    area: StorageArea,
+    bucket: BucketState,
+    attempt: Attempt,
+    deadline: number,
+  ): Promise<Attempt> {
     const { arrivedAt } = attempt;
-    const deadline = arrivedAt + MAX_ROOM_WAIT_MS;
     // The first wait ignores the budget, because a pending delete may make room without a count.
     const isFirstWait = attempt.settledSince === undefined;
     const now = performance.now();
@@ -394,6 +400,12 @@ export class SubjectStorage {
     }
     return usage;
   }
+}
+
+/** Returns the end of a write's waits, as a value of `performance.now()`. */
+function getDeadline({ options }: SubjectCall, { arrivedAt }: Attempt): number {
+  const now = performance.now();
+  return now + getRemainingMs(options, arrivedAt + MAX_ROOM_WAIT_MS - now);
 }
 
 function waitUntil(deadline: number, work: Promise<unknown>): Promise<unknown> {

@@ -23,6 +23,7 @@ import {
   type VersionCheck,
 } from '../../model/transactions/transaction-types.ts';
 import { estimateOpSize } from '../../model/write-op.ts';
+import { getRemainingMs } from '../call-waits.ts';
 import type { Caller } from '../define-operation.ts';
 import { LIST_KEYS } from '../kv/operations.ts';
 import { applyDefaultTtl } from '../kv/writes/default-ttl.ts';
@@ -52,13 +53,13 @@ export function commitTransaction(
   let bytes = 0;
   for (const { key } of plan.checks) bytes += key.length;
   for (const op of plan.ops) bytes += estimateOpSize(op);
-  const timeoutMs = options.timeoutMs ?? MAX_PREPARE_PAUSE_MS;
+  const timeoutMs = getRemainingMs(options, MAX_PREPARE_PAUSE_MS);
   // A leader cannot see the progress of the values that are on their way to the other leaders.
   const transferMs = Math.min(getMaxTransferMs(bytes), timeoutMs);
   return caller.trackWrite(bytes, async () => {
     const deadline = performance.now() + timeoutMs;
     for (;;) {
-      const run = new CoordinatorRun(caller, options);
+      const run = new CoordinatorRun(caller, options, deadline);
       try {
         const outcome = await run.start({ ...plan, transferMs });
         const value = toResult(outcome, items, options);
@@ -138,13 +139,16 @@ class CoordinatorRun {
   #wasOverdue = false;
   readonly #caller: Caller<CommitService>;
   readonly #options: Options;
+  /** The end of the call, as a value of `performance.now()`. */
+  readonly #deadline: number;
   readonly #tokens: string[] = [];
   /** The buckets that have not confirmed the commit. */
   readonly #unfinished: BucketName[] = [];
 
-  constructor(caller: Caller<CommitService>, options: Options) {
+  constructor(caller: Caller<CommitService>, options: Options, deadline: number) {
     this.#caller = withoutConnection(caller);
     this.#options = options;
+    this.#deadline = deadline;
   }
 
   start(plan: TransactionPlan): Promise<TransactionOutcome> {
@@ -187,7 +191,9 @@ class CoordinatorRun {
     // A short timeout must not leave keys locked until recovery, so it applies only to the first round.
     const isFirstRound = command.do === 'commit' || command.do === 'prepare';
     const stepOptions: { session?: string; timeoutMs?: number } = {};
-    if (timeoutMs !== undefined && isFirstRound) stepOptions.timeoutMs = timeoutMs;
+    if (timeoutMs !== undefined && isFirstRound) {
+      stepOptions.timeoutMs = Math.max(1, Math.ceil(this.#deadline - performance.now()));
+    }
     if (session !== undefined && command.do !== 'forget') {
       // The session must not delay or fail a later round, because the keys are locked by then.
       stepOptions.session = isFirstRound ? session : NEW_SESSION_TOKEN;

@@ -1,6 +1,7 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.ts';
 import type { Peer } from '../../../../src/index.ts';
+import { LocalEngine } from '../../../../src/runtime/local-engine.ts';
 import { closeAfterEach } from '../../../tools/close-after-each.ts';
 import { eventuallyPasses } from '../../../tools/eventually.ts';
 import { JwtPeers, signer } from './jwt-peers.ts';
@@ -102,6 +103,22 @@ describe.each(['leader', 'lww'] as const)('a user at the cap of a %s bucket', (p
 });
 
 describe('in a leader bucket', () => {
+  test('a write waits for the count of its room only until its timeout', async () => {
+    const { peer } = await openFull('leader', 3);
+    using _hung = jest.spyOn(LocalEngine.prototype, 'propose').mockReturnValue(new Promise(() => undefined));
+    const headers = { authorization: `Bearer ${signer.sign('ann')}` };
+    async function measureRefusal(name: string, timeoutMs: number): Promise<number> {
+      const startedAt = performance.now();
+      const url = `${peer.url}/key/${encodeURIComponent(toKey(name))}?timeoutMs=${timeoutMs}`;
+      const response = await fetch(url, { method: 'PUT', body: '1', headers });
+      expect(await response.json()).toMatchObject({ code: 'OVERLOADED' });
+      return performance.now() - startedAt;
+    }
+    const [first, second] = await Promise.all([measureRefusal('a', 900), measureRefusal('b', 200)]);
+    expect(first).toBeLessThan(1200);
+    expect(second).toBeLessThan(500);
+  });
+
   test('a user far above the byte cap can delete, but cannot spend the freed bytes', async () => {
     const { ann, peer } = await openFull('leader', 3, 0);
     const large = 'x'.repeat(10_000);
