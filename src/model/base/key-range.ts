@@ -40,14 +40,19 @@ export function isInRange(range: IndexRange, key: string): boolean {
   return key !== range.after && compareUtf8(key, lower) >= 0 && !isBeyond(key);
 }
 
-/** The keys that a read accesses. */
-export type ReadSet = { readonly keys: readonly string[] } | { readonly range: IndexRange };
+/** The keys that a read accesses. A `tag` selects only the keys of the range that have it. */
+export type ReadSet =
+  | { readonly keys: readonly string[] }
+  | { readonly range: IndexRange & { readonly tag?: string | undefined } };
 
-/** Whether a read may access one of `keys`. A range counts as including its `after` key. */
-export function readsAnyOf(readSet: ReadSet, keys: ReadonlySet<string>): boolean {
-  if ('keys' in readSet) return readSet.keys.some((key) => keys.has(key));
+/** Returns a test of whether a read may access a key. It ignores tags, and a range includes its `after` key. */
+export function createReadTest(readSet: ReadSet): (key: string) => boolean {
+  if ('keys' in readSet) {
+    const keys = new Set(readSet.keys);
+    return (key) => keys.has(key);
+  }
   const { lower, isBeyond } = toKeyBounds(readSet.range);
-  return [...keys].some((key) => compareUtf8(key, lower) >= 0 && !isBeyond(key));
+  return (key) => compareUtf8(key, lower) >= 0 && !isBeyond(key);
 }
 
 const greater = (a: string, b: string): string => (compareUtf8(a, b) < 0 ? b : a);

@@ -119,12 +119,6 @@ export class RaftGroup {
     return readRecords(this.context).map(({ record }) => describeRecord(this.context, record));
   }
 
-  /** The keys that the prepare records in the local store write. */
-  get preparedKeys(): ReadonlySet<string> {
-    const writes = readRecords(this.context).flatMap(({ record }) => record.writes);
-    return new Set(writes.map(({ key }) => key));
-  }
-
   get lastRecordIndex(): number {
     return readLastRecordIndex(this.context);
   }

@@ -1,9 +1,10 @@
-import { type ReadSet, readsAnyOf } from '../../model/base/key-range.ts';
+import type { ReadSet } from '../../model/base/key-range.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import type { Leadership, Role } from '../../model/consensus/leadership.ts';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.ts';
 import type { Dot } from '../../model/vector/dot.ts';
 import type { RaftGroup } from '../../replica/consensus/raft-group.ts';
+import { findPreparedKeys } from '../../replica/consensus/transactions/records.ts';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.ts';
 import type { ReplicaSupervisor } from '../replica-supervisor.ts';
 import { createNotServingError } from '../../model/placement/not-serving-error.ts';
@@ -61,9 +62,9 @@ export class ConsensusState {
     return this.#hasFailed ? [] : this.#group.transactions;
   }
 
-  /** Whether a prepare record in this peer's copy writes a key of the read set. */
-  hasPreparedWrite(readSet: ReadSet): boolean {
-    return readsAnyOf(readSet, this.#group.preparedKeys);
+  /** Returns one key of each prepare record in this peer's copy that could change the result of a read. */
+  findPreparedKeys(readSet: ReadSet): string[] {
+    return findPreparedKeys(this.#group.context, readSet);
   }
 
   /** The log index of the last change of a transaction record in this peer's copy. */

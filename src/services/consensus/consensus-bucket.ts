@@ -94,11 +94,12 @@ export class ConsensusBucket {
     const deadline = performance.now() + timeoutMs;
     return this.#barrierOfNoKey.join(timeoutMs).then((hasPreparedWrites) => {
       // The shared request names no key, so that one locked key cannot delay the reads of the others.
-      if (!hasPreparedWrites || !this.state.hasPreparedWrite(readSet)) return undefined;
+      if (!hasPreparedWrites) return undefined;
+      // A transaction unlocks all its keys at once, so the read can wait for one of them.
+      const keys = this.state.findPreparedKeys(readSet);
+      if (keys.length === 0) return undefined;
       const leftMs = Math.max(1, deadline - performance.now());
-      // A request cannot name a range.
-      if ('range' in readSet) return this.#barrierOfAllKeys.join(leftMs);
-      return this.propose({ do: 'read', keys: readSet.keys }, leftMs);
+      return this.propose({ do: 'read', keys }, leftMs);
     });
   }
 
@@ -108,7 +109,7 @@ export class ConsensusBucket {
    */
   async #catchUpWithLeader(timeoutMs: number): Promise<boolean> {
     await this.propose({ do: 'read', keys: [] }, timeoutMs);
-    return this.whenReadable(() => this.state.hasPreparedWrite({ range: {} }), timeoutMs);
+    return this.whenReadable(() => this.state.findPreparedKeys({ range: {} }).length > 0, timeoutMs);
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */

@@ -39,36 +39,38 @@ export function readManyWithConsistency<T extends object>(
 ): MaybePromise<T> {
   if (options.consistency !== 'linearizable') return read();
   const group = services.consensus.bucket(getBucket(options));
-  return group.readBarrier(readSet, findRemainingMs(options)).then(async () => {
-    const result = await tryRead(group, read, readSet);
-    return result ?? readDuringPause(group, read, readSet);
-  });
+  const endsAt = performance.now() + (findRemainingMs(options) ?? group.defaultTimeoutMs);
+  const many = { group, read, readSet, endsAt };
+  return tryRead(many).then((result) => result ?? readDuringPause(many));
+}
+
+interface ManyRead<T> {
+  readonly group: ConsensusBucket;
+  readonly read: () => MaybePromise<T>;
+  readonly readSet: ReadSet;
+  /** Every wait of the read ends at this value of `performance.now()`. */
+  readonly endsAt: number;
 }
 
 /**
- * Returns `undefined` if a prepared transaction writes one of the keys. That transaction may have committed,
+ * Reads after a barrier. Returns `undefined` if a prepared transaction writes one of the keys. That transaction may have committed,
  * and the other keys may already show writes that depend on it.
  */
-function tryRead<T>(
-  group: ConsensusBucket,
-  read: () => MaybePromise<T>,
-  readSet: ReadSet,
-): MaybePromise<T | undefined> {
+async function tryRead<T>({ group, read, readSet, endsAt }: ManyRead<T>): Promise<T | undefined> {
+  const getLeftMs = (): number => Math.max(1, Math.ceil(endsAt - performance.now()));
+  await group.readBarrier(readSet, getLeftMs());
   return group.whenReadable(async () => {
-    if (group.state.hasPreparedWrite(readSet)) return undefined;
+    if (group.state.findPreparedKeys(readSet).length > 0) return undefined;
     const before = group.state.lastRecordIndex;
     const result = await read();
     // The read may have waited, and a transaction may have prepared meanwhile.
     return group.state.lastRecordIndex === before ? result : undefined;
-  });
+  }, getLeftMs());
 }
 
 /** Pauses new prepares, so that a stream of transactions cannot starve the read. @throws `TIMEOUT` */
-async function readDuringPause<T>(
-  group: ConsensusBucket,
-  read: () => MaybePromise<T>,
-  readSet: ReadSet,
-): Promise<T> {
+async function readDuringPause<T>(many: ManyRead<T>): Promise<T> {
+  const { group, endsAt } = many;
   const id = nanoid();
   const pauseFor = (durationMs: number): void => {
     // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
@@ -76,9 +78,9 @@ async function readDuringPause<T>(
   };
   try {
     for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PREPARE_PAUSE_MS; durationMs *= 2) {
+      if (performance.now() >= endsAt) break;
       pauseFor(durationMs);
-      await group.readBarrier(readSet);
-      const result = await tryRead(group, read, readSet);
+      const result = await tryRead(many);
       if (result !== undefined) return result;
     }
   } finally {

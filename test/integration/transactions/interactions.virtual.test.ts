@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../src/client/connect.ts';
 import type { Peer } from '../../../src/index.ts';
 import { LocalEngine } from '../../../src/runtime/local-engine.ts';
+import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.ts';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
 import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
@@ -96,4 +97,41 @@ test('a commit whose decider is deleted unlocks its keys in the other buckets be
   release();
   await expect(committed).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   await expect(peer.incr('bob', 5, us)).resolves.toMatchObject({ value: 5 });
+});
+
+test('a read waits only for the undecided transactions that could change its result', async () => {
+  await peer.set('tagged', 1, { ...us, tags: ['old'] });
+  await peer.set('other', 1, { ...us, tags: ['other'] });
+  const client = cluster.track(await connect(peer.url, { timeoutMs: 1000 }));
+  const finish = holdCommands('finish');
+  const commit = peer
+    .atomic()
+    .set('ada', 1, eu)
+    .set('tagged', 2, { ...us, tags: ['new'] })
+    .commit();
+  await finish.reached;
+  const count = (tag: string) => client.count({ ...us, tag });
+  const counts = [count('old'), count('new')];
+  expect(await count('other')).toBe(1);
+  finish.release();
+  await commit;
+  expect(await Promise.all(counts)).toEqual([0, 1]);
+});
+
+test('a commit that a pause has delayed gives its last attempt only the rest of its timeout', async () => {
+  const timeouts: (number | undefined)[] = [];
+  const { prototype } = ConsensusBucket;
+  const propose = Object.getOwnPropertyDescriptor(prototype, 'propose')?.value as ConsensusBucket['propose'];
+  jest.spyOn(prototype, 'propose').mockImplementation(async function (
+    this: ConsensusBucket,
+    command,
+    timeoutMs,
+  ) {
+    if (command.do !== 'prepare') return propose.call(this, command, timeoutMs);
+    if (timeouts.length === 0) await propose.call(this, { do: 'pause', id: 'backup', durationMs: 600 });
+    timeouts.push(timeoutMs);
+    return propose.call(this, command, timeoutMs);
+  });
+  await peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit({ timeoutMs: 1000 });
+  expect(timeouts.at(-1)).toBeLessThan(500);
 });

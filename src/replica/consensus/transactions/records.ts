@@ -1,5 +1,6 @@
 /* The records that transactions keep in a leader bucket. See docs/internals/transactions.md. */
 import * as z from 'zod';
+import { createReadTest, type ReadSet } from '../../../model/base/key-range.ts';
 import { isInternalRecordKey } from '../../../model/idempotency-record-keys.ts';
 import { RESERVED_PREFIX } from '../../../model/policies/leader.ts';
 import {
@@ -70,6 +71,22 @@ export function readRecords({ core, log }: GroupContext): StoredTransaction[] {
     if (record) stored.push({ slot: entry.key, bytes: entry.value.length, record });
   }
   return stored;
+}
+
+/** Returns one key of each prepare record in the local store whose writes could change the result of a read. */
+export function findPreparedKeys(context: GroupContext, readSet: ReadSet): string[] {
+  const records = readRecords(context);
+  if (records.length === 0) return [];
+  const mayRead = createReadTest(readSet);
+  const tag = 'range' in readSet ? readSet.range.tag : undefined;
+  const changesResult = ({ key, tags }: PreparedWrite): boolean => {
+    if (!mayRead(key)) return false;
+    if (tag === undefined || tags?.includes(tag)) return true;
+    // The write may take the tag from its key.
+    const cell = context.core.view.get(context.log.bucket.name, key);
+    return cell.some(({ meta }) => meta?.tags?.includes(tag));
+  };
+  return records.flatMap(({ record }) => record.writes.find(changesResult)?.key ?? []);
 }
 
 /** Returns the index of the last write that has added, changed or deleted a record in the local store. */

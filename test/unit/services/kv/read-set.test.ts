@@ -1,18 +1,18 @@
 import { expect, test } from '@jest/globals';
-import { type IndexRange, readsAnyOf } from '../../../../src/model/base/key-range.ts';
+import { createReadTest, type IndexRange } from '../../../../src/model/base/key-range.ts';
 
-const PREPARED = new Set(['b/1']);
+const PREPARED = 'b/1';
 
 test.each<IndexRange>([{}, { prefix: 'b/' }, { from: 'b/1' }, { after: 'c', reverse: true }])(
   'a scan of %j conflicts with a prepared key in its range',
   (range) => {
-    expect(readsAnyOf({ range }, PREPARED)).toBe(true);
+    expect(createReadTest({ range })(PREPARED)).toBe(true);
   },
 );
 
 test.each<IndexRange>([{ prefix: 'a/' }, { prefix: 'c/' }, { to: 'b/1' }, { after: 'c' }])(
   'a scan of %j ignores a prepared key outside its range',
   (range) => {
-    expect(readsAnyOf({ range }, PREPARED)).toBe(false);
+    expect(createReadTest({ range })(PREPARED)).toBe(false);
   },
 );
