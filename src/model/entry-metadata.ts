@@ -41,6 +41,8 @@ export interface EntryMeta {
   readonly owner?: Owner;
   /** For the recreation of an ephemeral value, the owner's last acknowledged write of that value. For a patch, the set that it changes. */
   readonly follows?: VersionRef;
+  /** For a patch or a repeated `touch`, the timestamp of the write that chose the expiry, as 16 hex digits. */
+  readonly ttlStamp?: string;
   /** Marks a sibling that a restore has written. See `policies/without-restored-copies.ts`. */
   readonly fromBackup?: true;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */

@@ -212,6 +212,8 @@ export interface TouchOp {
   readonly touch: true;
   /** The new expiry, in milliseconds since 1970. If absent, the value becomes permanent. */
   readonly expiresAt?: number;
+  /** Repeats the `touch` with this timestamp, even for a value that has expired. See `patch-versions.ts`. */
+  readonly ttlStamp?: Stamp;
   /** See `PutOp.idempotencyKey`. */
   readonly idempotencyKey?: string;
 }

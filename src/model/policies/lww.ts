@@ -18,6 +18,7 @@ import {
   rankRecreation,
 } from '../ephemeral-keys.ts';
 import { applyPatch } from '../patch.ts';
+import { stampToText } from '../timestamp.ts';
 import { hasValue } from '../ttl.ts';
 import type { InvalidateOp, PatchOp, PutOp, TouchOp } from '../write-op.ts';
 import {
@@ -126,12 +127,17 @@ function buildRecreationMeta(cell: Cell, put: PutOp, recreates: Version, writer:
   };
 }
 
-function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent | undefined {
+function prepareRenewal([current]: Cell, { expiresAt, ttlStamp }: TouchOp): WriteContent | undefined {
   if (!current || !hasValue(current)) return undefined;
   const { tags, owner, follows } = current.meta ?? {};
   const amends = toVersionRef(getVersion(current));
   const isPatched = follows !== undefined && !owner;
-  const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends, ...(isPatched && { follows }) };
+  const meta = {
+    ...buildValueMeta({ expiresAt, tags }, owner),
+    amends,
+    ...(isPatched && { follows }),
+    ...(ttlStamp !== undefined && { ttlStamp: stampToText(ttlStamp) }),
+  };
   // The version of a patch is in no version vector, so readers would wait for its batch in vain.
   const renewsBatch = !isPatched && (current.batch !== undefined || current.meta?.renewsBatch);
   return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };

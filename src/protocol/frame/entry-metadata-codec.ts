@@ -40,6 +40,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   amends: isVersionRef,
   owner: isOwner,
   follows: isVersionRef,
+  ttlStamp: isStampText,
   fromBackup: (value) => value === true,
   causes: (value) => Array.isArray(value) && value.length <= MAX_CAUSES && value.every(isCause),
   deletedTotals: areDeletedTotals,
@@ -126,12 +127,11 @@ function isCause(value: unknown): boolean {
 function isVersionRef(value: unknown): boolean {
   if (!Array.isArray(value) || value.length !== VERSION_REF_LENGTH) return false;
   const [stamp, writerId, seq] = value as unknown[];
-  return (
-    typeof stamp === 'string' &&
-    stampFromText(stamp) !== undefined &&
-    isId(writerId) &&
-    isPositiveInteger(seq)
-  );
+  return isStampText(stamp) && isId(writerId) && isPositiveInteger(seq);
+}
+
+function isStampText(value: unknown): boolean {
+  return typeof value === 'string' && stampFromText(value) !== undefined;
 }
 
 function areDeletedTotals(value: unknown): boolean {

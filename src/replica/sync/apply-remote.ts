@@ -1,6 +1,7 @@
 import { isPermanent, LARGE_CELL_ENTRIES } from '../../model/cell.ts';
 import { dotToText } from '../../model/vector/dot.ts';
 import type { Entry } from '../../model/entry.ts';
+import { isRenewal } from '../../model/renewals-and-invalidations.ts';
 import { STAMP_ZERO } from '../../model/timestamp.ts';
 import type { Frame } from '../../protocol/frame/frame.ts';
 import type { BucketState } from '../core/bucket-state.ts';
@@ -8,6 +9,7 @@ import type { ReplicaCore } from '../core/replica-core.ts';
 import { deleteLateRecord } from '../state/collected-records.ts';
 import { eraseLateWrite, mayErase, mayEraseAny } from '../state/erase-late-write.ts';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.ts';
+import { keepConcurrentTouch } from '../state/keep-concurrent-touch.ts';
 import type { Turn } from '../core/turn.ts';
 import { getOrCreate } from '../../model/base/collections.ts';
 import { collectEntries } from '../../protocol/frame/frame-builder.ts';
@@ -23,7 +25,9 @@ export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketSt
   invalidateIfCollected(turn, bucket, op);
   eraseLateWrite(core, turn, bucket, op);
   if (bucket.policy.mergesFields) deleteLateRecord(turn, bucket, op);
-  const isApplied = turn.apply(bucket, op);
+  const before = turn.get(bucket, op.key);
+  const isApplied = turn.apply(bucket, op, before);
+  if (isRenewal(op)) keepConcurrentTouch(core, turn, bucket, before, op);
   if (!isApplied) core.counters.conflicts++;
   else if (isLate) reportLate(core, turn, bucket, op);
 }

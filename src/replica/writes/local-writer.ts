@@ -308,7 +308,7 @@ export class LocalWriter {
     const found = visible.length > 0;
     // A renewal of an expired value does nothing. A delete of an expired value still writes a tombstone, so
     // that the delete wins against a concurrent renewal on another peer.
-    if ('touch' in op && !found) return { cell, found, content: undefined };
+    if ('touch' in op && !found && op.ttlStamp === undefined) return { cell, found, content: undefined };
     if (content && !isSystemBucket(bucket.name)) this.#checkMemory(op, content, cell);
     const causes = bucket.policy.mergesFields
       ? findRecordCauses(op, cell, turn.wall)

@@ -332,3 +332,60 @@ describe('at one peer', () => {
     expect(await peer.get('key')).toEqual({ n: 1 });
   });
 });
+
+describe.each(['record', 'lww'] as const)('in a bucket of the policy %s, across a cut,', (policy) => {
+  const config = { buckets: { default: { policy } } };
+  const HOUR_MS = 3_600_000;
+  const readExpiry = async (peer: Peer) => (await peer.entry('cart'))?.expiresAt;
+
+  test.each([
+    ['patch, touch', HOUR_MS],
+    ['touch, patch', HOUR_MS],
+    ['touch, patch, patch', 'never'],
+    ['renew, touch, patch', HOUR_MS],
+    ['touch, patch, renew', HOUR_MS],
+    ['patch, renew, touch', 5 * HOUR_MS],
+    ['patch, touch, expire', HOUR_MS],
+  ] as const)('the patch and the last touch both stay: %s', async (order, ttlMs) => {
+    const { office, shop, apart } = await openSites(config);
+    await office.set('cart', { items: 1 }, { ttlMs: 10_000, tags: ['zoe'] });
+    let expiresAt: number | undefined;
+    const touch = async (peer: Peer, ttl: number | 'never'): Promise<void> => {
+      await peer.touch('cart', { ttlMs: ttl });
+      expiresAt = await readExpiry(peer);
+    };
+    const steps: Record<string, () => Promise<unknown>> = {
+      patch: () => office.patch('cart', { items: 2 }),
+      renew: () => touch(office, 2 * HOUR_MS),
+      touch: () => touch(shop, ttlMs),
+      expire: () => sleep(11_000),
+    };
+    await apart(async () => {
+      for (const step of order.split(', ')) {
+        await sleep(10);
+        await steps[step]?.();
+      }
+    });
+    for (const peer of [office, shop]) {
+      await peer.whenSynced();
+      expect(await peer.entry('cart')).toMatchObject({ value: { items: 2 }, tags: ['zoe'] });
+      expect(await readExpiry(peer)).toBe(expiresAt);
+    }
+  });
+
+  test('a touch does not change the TTL of a new value that is patched', async () => {
+    const { office, shop, apart } = await openSites(config);
+    await office.set('cart', { items: 1 }, { ttlMs: HOUR_MS });
+    await apart(async () => {
+      await office.delete('cart');
+      await office.set('cart', { items: 2 });
+      await office.patch('cart', { items: 3 });
+      await sleep(10);
+      await shop.touch('cart', { ttlMs: 2 * HOUR_MS });
+    });
+    for (const peer of [office, shop]) {
+      expect(await peer.get('cart')).toEqual({ items: 3 });
+      expect(await readExpiry(peer)).toBeUndefined();
+    }
+  });
+});
