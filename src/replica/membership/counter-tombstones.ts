@@ -55,8 +55,8 @@ function lacksPin(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
 }
 
 /**
- * GC consent proves that the members have stopped continuing their deleted totals. Any other writer may be
- * partitioned, so it gets as much time as a member has before its eviction.
+ * GC consent proves that the members have stopped continuing their deleted totals, and no peer inherits the former
+ * writer id of a member. Any other writer may be partitioned, so it gets as much time as a member has before its eviction.
  */
 function isInGracePeriod(
   core: ReplicaCore,
@@ -68,7 +68,7 @@ function isInGracePeriod(
   if (core.memory === 'full' || core.memory === 'critical') return false;
   const now = readClusterTime(core, turn);
   if (now > stampMillis(stamp) + core.options.evictAfterMs) return false;
-  const memberIds = new Set(members.listActive().map(({ writerIds }) => writerIds[0]));
+  const memberIds = new Set(members.listActive().flatMap(({ writerIds }) => writerIds));
   for (const [writerId, , , expiresAt = Infinity] of meta?.deletedTotals ?? []) {
     if (!memberIds.has(writerId) && expiresAt > now) return true;
   }

@@ -1,8 +1,10 @@
 /** `clear` and `invalidate` reach the earlier writes of a member that was offline. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
+import { MAX_EARLIER_TOTALS } from '../../../src/model/entry-metadata.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { findInFiles } from '../../tools/find-in-files.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
@@ -246,6 +248,55 @@ test('after an erasure, a heal and compact, no file has the erased value or the 
   expect(findInFiles(fixture.folder, street)).toEqual([]);
   expect(findInFiles(fixture.folder, email)).toEqual([]);
   expect(findInFiles(fixture.folder, 'an order of another customer')).toHaveLength(3);
+});
+
+test('a counter that is busy during the cut keeps its later increments, until a second erasure', async () => {
+  const email = 'zoe.martin@example.org';
+  const points = { bucket: 'points' };
+  const { office, shop, cut, heal } = await openPair();
+  const burst = 2 * MAX_EARLIER_TOTALS;
+  const sell = async (): Promise<void> => {
+    for (let i = 0; i < burst; i++) {
+      await shop.incr(email, 1, points);
+      await tick();
+    }
+  };
+  await cut();
+  await sell();
+  await office.clear({ ...points, prefix: email });
+  await tick();
+  await sell();
+  await heal();
+  const kept = await office.get(email, points);
+  expect(kept).toBeGreaterThanOrEqual(burst);
+  expect(kept).toBeLessThan(2 * burst);
+  await office.clear({ ...points, prefix: email });
+  for (const peer of [shop, office]) expect((await peer.compact()).kept).toEqual([]);
+  expect(findInFiles(fixture.folder, email)).toEqual([]);
+});
+
+/** Cuts the record of the clean stop, as a power cut does. The next start takes a new writer id. */
+function tearLog(dataDir: string): void {
+  const segments = readdirSync(dataDir).filter((name) => name.endsWith('.log'));
+  const last = join(dataDir, `${Math.max(...segments.map((name) => parseInt(name)))}.log`);
+  truncateSync(last, statSync(last).size - 1);
+}
+
+test('no file keeps an erased counter that a member has incremented before its crash', async () => {
+  const email = 'zoe.martin@example.org';
+  const points = { bucket: 'points' };
+  const office = await open('office');
+  const crashed = await open('shop', [office]);
+  await waitForMembers(office, 2);
+  await crashed.incr(email, 71_717_171, points);
+  await crashed.close();
+  tearLog(join(fixture.folder, 'shop'));
+  await office.clear({ ...points, prefix: email });
+  const shop = await open('shop', [office]);
+  await shop.whenSynced();
+  for (const peer of [shop, office]) expect((await peer.compact()).kept).toEqual([]);
+  expect(findInFiles(fixture.folder, email)).toEqual([]);
+  expect(findInFiles(fixture.folder, '71717171')).toEqual([]);
 });
 
 test('a cluster that is rebuilt from a backup keeps the rules', async () => {
