@@ -112,7 +112,7 @@ export type ReplicaEvent =
   | { readonly kind: 'ownAck'; readonly response: AckResponse }
   /** The wall clock has jumped since the last turn. `byMs` is negative if it was set back. */
   | { readonly kind: 'clockJumped'; readonly byMs: number }
-  /** A component needs a ping on the link, for a current round-trip time or to report `newHops`. */
+  /** A component needs a ping on the link, for a current round-trip time or progress report, or to report `newHops`. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A link has become near or far. */
   | { readonly kind: 'distanceChanged' }

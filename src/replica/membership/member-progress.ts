@@ -4,7 +4,7 @@ import type { Link, PendingPing } from '../../protocol/link-state.ts';
 import type { MemberRecord } from '../../protocol/member-records.ts';
 import type { Ping, ProgressReport } from '../../protocol/messages.ts';
 import type { BucketState } from '../core/bucket-state.ts';
-import { actsAsMember, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
+import { actsAsMember, findLink, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import type { CompletenessRow, StoredState } from '../state/store-interface.ts';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.ts';
@@ -71,6 +71,13 @@ export class MemberProgress {
     const { members, self } = this.#core;
     const isLinked = linkedPeers(this.#core);
     return members.listActive().some(({ peer }) => peer !== self.peer && !isLinked(peer));
+  }
+
+  /** Call it when a member's record has arrived. The first pong of a link usually precedes that record. */
+  requestFirstReport(turn: Turn, peer: PeerId): void {
+    if (this.#reports.has(peer)) return;
+    const link = findLink(this.#core, peer);
+    if (link) turn.emit({ kind: 'rttWanted', link });
   }
 
   /** Returns the reports for the pong that answers `ping`. */

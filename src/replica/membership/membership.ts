@@ -51,7 +51,10 @@ export class Membership implements Component {
   constructor(core: ReplicaCore, stored: StoredState, listVoters: () => PeerId[]) {
     const members = new MemberTable(core, stored.members, {
       markedDown: (turn, record) => sync.publishVersion(turn, record),
-      learnedNews: (turn, peer) => sync.forward(turn, peer),
+      learnedNews: (turn, peer) => {
+        sync.forward(turn, peer);
+        this.progress.requestFirstReport(turn, peer);
+      },
       contradicted: (turn) => publisher.refute(turn.now),
     });
     this.#departed = new DepartedMembers(core, members, listVoters);

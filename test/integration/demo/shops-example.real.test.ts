@@ -21,8 +21,7 @@ test('the shops keep right books through a cut, and an erasure reaches the shop 
   expect(books).toHaveLength(9);
   expect(books[0]).toContain('orders    lyon 0, nice 0');
   expect(books[1]).toContain('orders    lyon 1');
-  // The first report of a new member can take 20 seconds.
-  expect(output).toMatch(/The office has the writes of lyon up to (\d|an unknown time)/);
+  expect(output).toMatch(/The office has the writes of lyon up to \d/);
   expect(books[3]).toContain('orders    lyon 1, nice 0');
   for (const healed of books.slice(3, 6)) {
     expect(healed).toContain('latte {"name":"Grand latte","price":550}');

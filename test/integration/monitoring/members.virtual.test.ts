@@ -42,6 +42,17 @@ async function openChain() {
   return { hq, line, lyon, lyonConfig, nice };
 }
 
+test('a new member and its neighbour have a time for each other before the first regular ping', async () => {
+  const hq = await fixture.open('hq', { gossip });
+  const line = fixture.track(await Proxy.to(hq.port));
+  const lyon = await fixture.open('lyon', { gossip, peers: [line.port] });
+  const hasTime = async (peer: Peer, name: string) => Boolean((await findRow(peer, name))?.completeUpTo);
+  await eventually('both have a time', async () => (await hasTime(hq, 'lyon')) && hasTime(lyon, 'hq'), {
+    withinMs: 1_000,
+  });
+  expect((await findRow(hq, 'lyon'))?.completeUpTo).toBeLessThanOrEqual(Date.now());
+});
+
 test('every report of the office names a shop that is cut off, with its time', async () => {
   const { hq, line, lyon, nice } = await openChain();
   await hq.createBucket('orders-nice', { on: ['role=hq', 'shop=nice'] });
