@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { readBackup } from '../../../src/backup/format/read-backup.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { AtomicOperation, Database, Peer } from '../../../src/index.ts';
 import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import { streamBytes, takeBackup } from '../../tools/backup.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { type DelayedMesh, getUrl, openDelayedMesh } from '../../tools/delayed-mesh.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
@@ -225,6 +227,25 @@ describe('in a cluster', () => {
     ];
     expect((await Promise.all(calls))[3]).toBe(-1);
     expect(await office.get(id)).toEqual({ total: 4, isPaid: true });
+  });
+
+  test('a backup at the executing peer has every part of a sale or none', async () => {
+    const prefix = `${nextId()}/`;
+    const stop = new AbortController();
+    const sellers = ['a', 'b', 'c'].map(async (seller) => {
+      for (let n = 0; !stop.signal.aborted; n++) await sell(till, prefix + seller + n).commit({ acks: 1 });
+    });
+    await eventually('the till sells', async () => (await till.count({ prefix })) > 0);
+    const backup = await takeBackup(till).finally(() => stop.abort());
+    await Promise.all(sellers);
+    const { chunks } = await readBackup(streamBytes(backup));
+    const keys = (await Array.fromAsync(chunks)).flatMap(({ cells }) => cells.flat().map(({ key }) => key));
+    const sold = keys.filter((key) => key.startsWith(prefix));
+    const partCounts = Map.groupBy(sold, String)
+      .values()
+      .map(({ length }) => length);
+    expect(new Set(partCounts)).toEqual(new Set([SOLD.length]));
+    expect(await till.count({ prefix })).toBeGreaterThan(sold.length / SOLD.length);
   });
 
   test('concurrent attempts with one idempotency key count once', async () => {
