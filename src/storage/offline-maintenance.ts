@@ -2,8 +2,9 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.ts';
-import { hasPermanent, isPermanent, getCellKey } from '../model/cell.ts';
+import { getCellKey } from '../model/cell.ts';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.ts';
+import { hasValue } from '../model/ttl.ts';
 import type { StoredCopy } from '../replica/state/store-interface.ts';
 import { checkManifest, type Manifest } from './manifest.ts';
 import { toDiskError } from './disk-errors.ts';
@@ -27,8 +28,8 @@ interface StoreProblem {
 
 export interface StoreReport {
   /**
-   * The counts per bucket. `entries` is the number of current writes, including tombstones. Empty if the
-   * store is too corrupt to open.
+   * The counts per bucket. `keys` includes those with an expired value, and `entries` is the number of current
+   * writes, including tombstones. Empty if the store is too corrupt to open.
    */
   readonly buckets: Readonly<Record<string, BucketReport>>;
   readonly problems: readonly StoreProblem[];
@@ -142,9 +143,9 @@ function buildReport({ index, state }: ReplayResult): Record<string, BucketRepor
     let tombstones = 0;
     for (const cell of index.all(name)) {
       if (isInternalRecordKey(getCellKey(cell))) continue;
-      if (hasPermanent(cell)) keys++;
+      if (cell.some(hasValue)) keys++;
       entries += cell.length;
-      tombstones += cell.filter((entry) => !isPermanent(entry)).length;
+      tombstones += cell.filter((entry) => !hasValue(entry)).length;
     }
     const copy = state.buckets.get(name)?.copy?.state;
     return [name, { keys, entries, tombstones, ...(copy && { copy }) }];

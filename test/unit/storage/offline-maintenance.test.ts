@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { verifyStore } from '../../../src/storage/offline-maintenance.ts';
 import { openStore } from '../../../src/storage/open-store.ts';
+import { PeerFixture } from '../../tools/peer-fixture.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -23,4 +24,15 @@ test.each(['1.log', '2.log'])('verifyStore reports the missing segment %s', asyn
   rmSync(join(directory, name));
   const damaged = await verifyStore(directory, () => undefined);
   expect(damaged.problems).toEqual([{ file: name, at: 0 }]);
+});
+
+test('verifyStore counts a value with a TTL as a key, and only a delete as a tombstone', async () => {
+  await using fixture = new PeerFixture({ gossip: { durableWatermarkIntervalMs: 60_000 } });
+  const peer = await fixture.openWith({ dataDir: directory });
+  await peer.set('permanent', 1);
+  await peer.set('expiring', 1, { ttlMs: 60_000 });
+  await peer.delete('deleted');
+  await peer.close();
+  const { buckets } = await verifyStore(directory, () => undefined);
+  expect(buckets['default']).toEqual({ keys: 2, entries: 3, tombstones: 1 });
 });
