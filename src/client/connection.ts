@@ -40,7 +40,7 @@ import type {
   SiblingsEventArgs,
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.ts';
-import { encodeClamp } from '../contract/operations/clamp-option.ts';
+import { encodeClamp, explainBoundRefusal } from '../contract/operations/clamp-option.ts';
 import { MAX_TIMER_MS } from '../contract/limits.ts';
 import {
   observeProgress,
@@ -269,7 +269,9 @@ export class Connection {
   }
 
   #buildCallError(event: string, timeoutMs: number, reply: unknown): RumeurError {
-    if (isRecord(reply) && reply['ok'] === false) return this.parseError(reply['error']);
+    if (isRecord(reply) && reply['ok'] === false) {
+      return explainBoundRefusal(event, this.parseError(reply['error']));
+    }
     if (reply !== undefined) {
       return new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
         hint: 'check that the server is a Rumeur peer of the same version',

@@ -129,7 +129,7 @@ export const AMOUNT = defineArgument({
   optional: true,
   schema: () => z.int().optional(),
   expected: 'an integer',
-  hint: `the largest safe integer is ${Number.MAX_SAFE_INTEGER}`,
+  hint: `counters hold integers up to ${Number.MAX_SAFE_INTEGER}; for a fraction, count in a smaller unit, such as cents`,
 });
 
 /** An argument that identifies a peer. A number is interpreted as a port. */

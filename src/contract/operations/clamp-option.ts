@@ -2,6 +2,7 @@
  * In release 0.1.0, `min` clamps, and the option `clamp` is unknown. The calls of library clients, and calls on a link
  * of protocol 18, therefore state `clamp` unless they mean that. A peer of 0.1.0 then refuses what it would mishandle.
  */
+import { RumeurError } from '../../model/base/errors.ts';
 import { isRecord } from '../../model/base/is-json.ts';
 import { findTraits } from './operation-table.ts';
 
@@ -21,4 +22,17 @@ export function encodeClamp<T>(name: string, options: T): T {
 /** The inverse of `encodeClamp`. */
 export function decodeClamp<T>(name: string, options: T): T {
   return isBoundedIncrement(name, options) ? { clamp: true, ...options } : options;
+}
+
+/** How a peer of 0.1.0 rejects the bounds that it lacks. */
+const REFUSALS: readonly string[] = ['unknown option "clamp"', 'unknown option "max"'];
+
+/** Names the cause if a peer of 0.1.0 has rejected the bounds of an increment. It returns any other error as it is. */
+export function explainBoundRefusal(name: string, error: RumeurError): RumeurError {
+  if (findTraits(name)?.effect !== 'increment' || !REFUSALS.includes(error.message)) return error;
+  return new RumeurError(
+    'INVALID_STATE',
+    'the peer runs Rumeur 0.1.0, which lacks "max", and "min" without "clamp"',
+    { hint: 'upgrade every peer first, or pass only "min" with "clamp: true" to stop at the minimum' },
+  );
 }

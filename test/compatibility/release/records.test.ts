@@ -35,6 +35,11 @@ test('an old peer sees no record, stops their writes, and gets them all after it
     await expectCode(db.set('latte', {}, { bucket }), 'INVALID_STATE');
   }
   await expectCode(db.createBucket('more', { policy: 'record' }), 'INVALID_STATE');
+  const [newAtOld] = (await cluster.connectEach(CURRENT_BUILD, [old])) as [Database];
+  const refusal = { code: 'INVALID_STATE', message: expect.stringContaining('runs Rumeur 0.1.0') };
+  for (const bounds of [{ min: 0 }, { max: 9, clamp: true }]) {
+    await expect(newAtOld.incr('points', -1, bounds)).rejects.toMatchObject(refusal);
+  }
   await db.set('key', 1);
   await eventuallyPasses(
     'other buckets replicate',

@@ -68,7 +68,7 @@ test.each(['no port', 'a port', 'a secret'])(
     await expectSameData(oldOwner, newWorker, 'from the old owner');
     expect(await newWorker('incr', 'count')).toBe(1);
     const bound = { bucket: 'locks', min: 0 };
-    expect(await newWorker('decrement', bound)).toBe('ARGUMENT_INVALID');
+    expect(await newWorker('decrement', bound)).toBe('INVALID_STATE');
     expect(await newWorker('decrement', { ...bound, clamp: true })).toBe(0);
     expect(await newWorker('saveAndRenew', 'session')).toBe(true);
 

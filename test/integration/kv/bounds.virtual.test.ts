@@ -119,3 +119,8 @@ test.each(['leader', 'second'])(
     expect(await peer.get('to', { bucket: to })).toBe(100);
   },
 );
+
+test('the hint for a fraction names a remedy', async () => {
+  const hint = expect.stringContaining('smaller unit');
+  await expect(client.incr('price', 4.5, { bucket: 'counter' })).rejects.toMatchObject({ hint });
+});
