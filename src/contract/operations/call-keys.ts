@@ -90,6 +90,6 @@ const isUnboundedIncrement = (item: unknown): boolean =>
 /** Returns the bucket of an item of `listCallKeys`. */
 export const getKeyBucket = (key: string): string => key.slice(0, key.indexOf(' '));
 
-/** Whether an item of `listCallKeys` stands for a tag. */
+/** Whether an item of `listCallKeys` names a tag. */
 export const isTag = (key: string): boolean => key[key.indexOf(' ') + 1] === TAG_MARK;
 const isCheck = (item: unknown): boolean => isRecord(item) && item['version'] !== undefined;

@@ -18,7 +18,7 @@ interface Route {
 }
 
 /**
- * With discovery off, tells each neighbour which peers this peer reaches, and over how many links. It is a
+ * With discovery off, sends each neighbour the peers that this peer reaches, and their hop counts. It is a
  * distance-vector protocol with split horizon, like RIP (RFC 2453), but sends only changes. An idle cluster sends nothing.
  *
  * The routes are stored in `Link.routes`. They affect only the states that a peer reports, and no message follows them.
@@ -34,7 +34,7 @@ export class RouteExchange implements Component {
     resumed: (turn) => this.#schedule(turn),
   };
   readonly #core: ReplicaCore;
-  /** The hops that each neighbour has been told. */
+  /** The hops that this peer has sent to each neighbour. */
   readonly #sent = new WeakMap<Link, ReadonlyMap<PeerId, number>>();
   #sentAt = -Infinity;
   #dueAt = Infinity;

@@ -16,7 +16,7 @@ export const createUnsafeReplayError = (): RumeurError =>
     { hint: 'read the current state, or use a leader bucket', details: CONDITION_NOT_MET },
   );
 
-/** The buckets of a transaction are all of one kind, so its first item stands for the others. */
+/** The buckets of a transaction are all of one kind, so its first item determines that kind. */
 function findBucket({ resource }: Operation, [items]: readonly unknown[], options: Options): string {
   const first: unknown = resource === 'transaction' && Array.isArray(items) ? items[0] : undefined;
   return getTextOption(first, 'bucket') ?? getBucket(options);

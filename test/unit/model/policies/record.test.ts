@@ -106,7 +106,7 @@ const forEachSeed = (run: (random: Random) => void) =>
   );
 
 describe('for random histories', () => {
-  /** Few values, short TTLs, many removals and a clock that often stands still provoke ties. */
+  /** Few values, short TTLs, many removals and a clock that often repeats its time provoke ties. */
   function writeAnything(site: Site, random: Random): Entry {
     const elapsedMs = random.pick([0, 0, 1, 3, RETENTION_MS]) as number;
     const name = random.pick(['a', 'b', 'c "d"']) as string;
