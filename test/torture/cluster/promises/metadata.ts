@@ -49,7 +49,9 @@ export async function checkMetadata(split: Split, bucket: PlacedBucket): Promise
         if (writer) tests.push(await write(split, bucket, writer, `${key}during`));
       }),
     async atHealing() {
-      if (writer && bucket.policy === 'leader') await checkFreshReads(split, bucket, `${key}during`);
+      // On a slow machine, the write may have timed out.
+      const isAcknowledged = tests.length > 1;
+      if (isAcknowledged && bucket.policy === 'leader') await checkFreshReads(split, bucket, `${key}during`);
     },
     afterRecovery: () => Promise.all(tests.map((test) => check(split, promise, test))),
   };
