@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../model/base/collections.ts';
 import { isSystemBucket, type PeerId } from '../../model/base/ids.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { Link, PendingPing } from '../../protocol/link-state.ts';
@@ -106,7 +107,7 @@ export class MemberProgress {
   /** The reports take turns on each link. */
   #takeRelayedReports({ now, wall }: Turn, link: Link): ProgressReport[] {
     const relayed: ProgressReport[] = [];
-    const queue = this.#relayQueues.getOrInsertComputed(link, () => this.#reports.entries());
+    const queue = getOrCreate(this.#relayQueues, link, () => this.#reports.entries());
     const count = Math.min(MAX_RELAYED_REPORTS, this.#reports.size);
     while (relayed.length < count) {
       const next = queue.next();
