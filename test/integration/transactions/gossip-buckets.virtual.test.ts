@@ -257,6 +257,19 @@ describe('in a cluster', () => {
     expect(await readSale(depot, id)).toEqual(SOLD);
   });
 
+  test('commits with idempotency keys return the sums of one serial order in every bucket', async () => {
+    const id = nextId();
+    const add = (peer: Peer) =>
+      peer
+        .atomic()
+        .set(`${id}/${peer.name}`, 1)
+        .incr(id, 1, points)
+        .commit({ idempotencyKey: `${id}/${peer.name}` });
+    const commits = await Promise.all(mesh.peers.map(add));
+    const sums = commits.map((commit) => (commit.ok ? commit.results[1]?.value : undefined));
+    expect(new Set(sums)).toEqual(new Set([1, 2, 3]));
+  });
+
   test.each([2, 5, 10, 30, 50])('bounds in two buckets hold for all peers, %i ms apart', async (delayMs) => {
     const id = nextId();
     await till.atomic().incr(id, 5, stock).incr(id, 100, points).commit();
