@@ -87,6 +87,7 @@ export class Frame {
   #hasOnlyExpiries = false;
   /** Whether the frame is unloaded, and `#expiries` contains the whole `ReadMeta` of its writes. */
   #hasPlainReadMeta = false;
+  #hasTags: boolean | undefined;
 
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer, bucket = readBucket(bytes), writerId = readWriterId(bytes)) {
@@ -208,6 +209,7 @@ export class Frame {
     const areAllEqual = expiries.every((at) => at === expiries[0]);
     this.#expiries = areAllEqual ? expiries[0] : new Float64Array(expiries);
     this.#hasPlainReadMeta = !metas.some((meta) => meta?.owner ?? meta?.renewsBatch);
+    this.#hasTags = this.hasTags;
     this.#hasOnlyExpiries = metas.every((meta, i) => {
       // Metadata that is shared with the previous write has already been checked.
       if (!meta || meta === metas[i - 1]) return true;
@@ -412,6 +414,11 @@ export class Frame {
   /** Whether any write has metadata. */
   get hasMeta(): boolean {
     return this.#keysEnd < this.#contextsAt;
+  }
+
+  /** Whether any write has tags. It needs no disk read. */
+  get hasTags(): boolean {
+    return this.#hasTags ?? this.metas().some((meta) => meta?.tags);
   }
 
   meta(i: number): EntryMeta | undefined {

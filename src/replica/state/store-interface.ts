@@ -33,6 +33,8 @@ export interface StoreView {
   listWritersSince?(bucket: BucketName, position: number): Iterable<WriterId>;
   /** Returns the current writes of a key, including tombstones. The result is empty if there are none. */
   get(bucket: BucketName, key: string): Cell;
+  /** Whether a key has a value without a TTL. Unlike `get`, it does not locate the entries. */
+  hasPermanent?(bucket: BucketName, key: string): boolean;
   /**
    * Returns the `position` at which the store added the only current write of a key, or `undefined` if the key
    * has none or several. In one view, a position never names another write.
@@ -45,8 +47,10 @@ export interface StoreView {
   dots(bucket: BucketName, writerId: WriterId, lo: number, hi: number, order: DotOrder): Iterable<Entry>;
   /** Like `dots`, but yields only tombstones and values with a TTL, in ascending order of sequence number. */
   collectable(bucket: BucketName, writerId: WriterId, lo: number, hi: number): Iterable<Entry>;
-  /** Like `dots`, in ascending order from `lo`. It reads no values, and may skip the entries without metadata. */
-  withMetadata?(bucket: BucketName, writerId: WriterId, lo: number): Iterable<Entry>;
+  /** Returns at least the writers of the current entries that have tags, without a disk read. */
+  listTaggingWriters?(bucket: BucketName): readonly WriterId[];
+  /** Like `dots`, in ascending order from `lo`. It reads no values, and may skip the entries without tags. */
+  withTags?(bucket: BucketName, writerId: WriterId, lo: number): Iterable<Entry>;
   /**
    * Yields the stored versions (the `Cell`) of each key in a range. Keys with no stored versions are skipped.
    * The first call blocks while it sorts the bucket's keys, unless `buildOrder` has already returned true

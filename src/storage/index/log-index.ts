@@ -22,7 +22,7 @@ import { SlotTable } from './slot-table.ts';
 export type ApplyMode = 'replace' | 'new' | 'sibling';
 
 /** Selects the entries of a scan by version. Only `all` reads their values ahead. */
-type DotFilter = 'all' | 'collectable' | 'withMetadata';
+type DotFilter = 'all' | 'collectable' | 'withTags';
 
 /** Is notified of each write that becomes current (`by` is 1) or stops being current (`by` is -1). */
 export interface IndexObserver {
@@ -336,6 +336,10 @@ export class LogIndex implements StoreView {
     return slots === undefined ? EMPTY_CELL : this.#cell(key, slots);
   }
 
+  hasPermanent(name: BucketName, key: string): boolean {
+    return this.getSlots(name, key).some((slot) => isPermanentChecksum(this.#slots.check(slot)));
+  }
+
   findPosition(name: BucketName, key: string): number | undefined {
     const slots = this.#buckets.get(name)?.slots.get(key);
     return typeof slots === 'number' ? slots : undefined;
@@ -395,8 +399,13 @@ export class LogIndex implements StoreView {
     return this.#scanDots('collectable', ...range, 'rising');
   }
 
-  withMetadata(name: BucketName, writerId: WriterId, lo: number): Iterable<Entry> {
-    return this.#scanDots('withMetadata', name, writerId, lo, Number.MAX_SAFE_INTEGER, 'rising');
+  listTaggingWriters(name: BucketName): WriterId[] {
+    const frames = this.#buckets.get(name)?.copyFrames() ?? [];
+    return frames.flatMap((locations) => locations.find(hasCurrentTags)?.frame.writerId ?? []);
+  }
+
+  withTags(name: BucketName, writerId: WriterId, lo: number): Iterable<Entry> {
+    return this.#scanDots('withTags', name, writerId, lo, Number.MAX_SAFE_INTEGER, 'rising');
   }
 
   #scanDots(filter: DotFilter, ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
@@ -413,7 +422,7 @@ export class LogIndex implements StoreView {
   }
 
   #listCurrentEntries(location: FrameLocation, lo: number, hi: number, filter: DotFilter): Entry[] {
-    if (filter === 'withMetadata' && !location.frame.hasMeta) return [];
+    if (filter === 'withTags' && !location.frame.hasTags) return [];
     const collectableOnly = filter === 'collectable';
     const candidates = collectableOnly ? location.collectable : location.currentCount;
     if (candidates === 0) return [];
@@ -422,10 +431,13 @@ export class LogIndex implements StoreView {
     const to = frame.findIndex(hi + 1);
     if (from === to) return [];
     const { whole, keys } = this.#openFrame(frame, filter);
+    // This parses the metadata of the frame once, for the caller too.
+    const metas = filter === 'withTags' ? frame.metas() : undefined;
     const entries: Entry[] = [];
     for (let i = from; i < to; i++) {
       const slot = base + i;
       if (!this.isCurrent(slot)) continue;
+      if (metas && !metas[i]?.tags) continue;
       if (collectableOnly && isPermanentChecksum(this.#slots.check(slot))) continue;
       entries.push(this.#buildEntry(keys[i] as string, whole, i, slot));
     }
@@ -486,6 +498,8 @@ export class LogIndex implements StoreView {
     return bucket;
   }
 }
+
+const hasCurrentTags = ({ frame, currentCount }: FrameLocation): boolean => currentCount > 0 && frame.hasTags;
 
 function insertEntry(cell: Cell, entry: Entry): Cell {
   const at = lowerBound(cell.length, (i) => compareEntries(cell[i] as Entry, entry) > 0);

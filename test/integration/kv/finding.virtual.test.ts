@@ -1,12 +1,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.ts';
 import type { Bucket, CreateBucketOptions, Database, Peer } from '../../../src/index.ts';
+import { LogIndex } from '../../../src/storage/index/log-index.ts';
 import { eventually } from '../../tools/eventually.ts';
 import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.ts';
 import { createRandom } from '../../tools/seeds.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 import { waitForHolders } from '../../tools/wait-for-holders.ts';
+import { readTableSize } from '../ephemeral/fixture.ts';
 
 useVirtualTime();
 
@@ -196,6 +198,20 @@ test('refuses bad input', async () => {
     const response = await fetch(`${b.url}/sismember/k?bucket=${sets.name}${query}`);
     expect(await response.json()).toMatchObject({ code: 'ARGUMENT_INVALID' });
   }
+});
+
+test('a start builds the index of the stored tags, so that the first call reads only its answer', async () => {
+  await using own = new PeerFixture();
+  const stopped = await own.open('restarted');
+  await fill(stopped.bucket('default'), list(100, 'other:'), ['other']);
+  await fill(stopped.bucket('default'), list(3, 'wanted:'), ['wanted']);
+  await stopped.close();
+  const peer = await own.open('restarted');
+  await eventually('the index exists', async () => (await readTableSize(peer, 'tag_index_bytes')) > 0);
+  await peer.whenSynced();
+  using lookups = jest.spyOn(LogIndex.prototype, 'get');
+  expect(await peer.count({ tag: 'wanted' })).toBe(3);
+  expect(lookups.mock.calls.filter(([, key]) => key.startsWith('other:'))).toEqual([]);
 });
 
 describe('a peer with many keys', () => {

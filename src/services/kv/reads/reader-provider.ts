@@ -93,11 +93,28 @@ export class ReaderProvider {
    */
   whenSearchable(bucket: BucketName, tag: string | undefined): Promise<void> | undefined {
     if (tag === undefined) return this.whenOrdered(bucket);
-    const { state } = this.#engine;
-    if (state !== this.#state) this.#open(state);
-    const indexes = this.#tagIndexes as TagIndexes;
+    const indexes = this.#openTagIndexes();
     if (indexes.isBuilt(bucket)) return undefined;
     return indexes.whenBuilt(bucket) ?? this.whenOrdered(bucket);
+  }
+
+  /** Indexes the stored tags in the background, so that later calls need not wait. It never rejects. */
+  async indexStoredTags(): Promise<void> {
+    for (const { name } of this.#engine.buckets()) {
+      const { view, error } = this.#engine.state;
+      if (error) return;
+      if (!view.listTaggingWriters?.(name).length) continue;
+      // The first call with a tag repeats a build that has failed, and reports its error.
+      await this.#openTagIndexes()
+        .prepare(name)
+        ?.catch(() => undefined);
+    }
+  }
+
+  #openTagIndexes(): TagIndexes {
+    const { state } = this.#engine;
+    if (state !== this.#state) this.#open(state);
+    return this.#tagIndexes as TagIndexes;
   }
 
   /**

@@ -391,9 +391,14 @@ export class Reader {
   hasMember(bucket: BucketState, key: string, member: string): boolean {
     if (!bucket.policy.storesSetMembers) return this.#readParsedSet(bucket, key).has(member);
     const prefix = findMemberPrefix(key);
-    const isMember = prefix !== undefined && hasPermanent(this.cell(bucket, prefix + member));
+    const isMember = prefix !== undefined && this.#hasPermanent(bucket.name, prefix + member);
     if (!isMember) this.#checkComplete();
     return isMember;
+  }
+
+  #hasPermanent(bucket: BucketName, key: string): boolean {
+    const view = this.#getView(bucket);
+    return view.hasPermanent?.(bucket, key) ?? hasPermanent(view.get(bucket, key));
   }
 
   /** The bucket must have the policy `set` or `leader`. */

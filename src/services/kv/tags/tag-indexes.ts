@@ -27,8 +27,8 @@ export interface TagIndexSource {
 }
 
 /**
- * The tag indexes of one open store. The first lookup in a bucket builds its index, which then stays while the heap
- * has room for it. Call `recordChanges` after every commit.
+ * The tag indexes of one open store. `prepare` or the first lookup builds the index of a bucket, which then stays while
+ * the heap has room for it. Call `recordChanges` after every commit.
  */
 export class TagIndexes {
   readonly #source: TagIndexSource;
@@ -77,9 +77,16 @@ export class TagIndexes {
     return build;
   }
 
+  /** Like `whenBuilt`, ahead of any lookup. It therefore leaves a nearly full heap to the keys. */
+  prepare(bucket: BucketName): Promise<void> | undefined {
+    const memory = this.#source.readMemory();
+    if (memory && memory.usedBytes + 2 * this.#guaranteedBytes >= memory.limitBytes) return undefined;
+    return this.whenBuilt(bucket);
+  }
+
   /** Follows the order of the log, because the tags of all writes in a frame are read and parsed together. */
   async #build(bucket: BucketName): Promise<void> {
-    const writerIds = [...(this.#source.view(bucket).listWritersSince?.(bucket, 0) ?? [])];
+    const writerIds = this.#source.view(bucket).listTaggingWriters?.(bucket) ?? [];
     const index = new TagIndex();
     this.#indexes.set(bucket, index);
     let visited = 0;
@@ -112,8 +119,8 @@ export class TagIndexes {
     const bytesBefore = index.bytes;
     let visited = 0;
     let nextSeq: number | undefined;
-    for (const { key, seq, meta } of view.withMetadata?.(bucket, writerId, fromSeq) ?? []) {
-      if (meta?.tags) index.add(key, policy.resolve(view.get(bucket, key)));
+    for (const { key, seq } of view.withTags?.(bucket, writerId, fromSeq) ?? []) {
+      index.add(key, policy.resolve(view.get(bucket, key)));
       visited++;
       if (visited < WRITES_PER_TURN) continue;
       nextSeq = seq + 1;

@@ -64,8 +64,8 @@ describe('the tag indexes of a store', () => {
     const entries = Array.from({ length: 5_000 }, (_, i) => write(`k${i}`, [`own:${i}`, 'all'], i + 1));
     const view: StoreView = {
       get: (_bucket, key) => [entries[Number(key.slice(1))] as Entry],
-      listWritersSince: () => [WRITER],
-      withMetadata: (_bucket, _writerId, lo) => entries.slice(lo - 1),
+      listTaggingWriters: () => [WRITER],
+      withTags: (_bucket, _writerId, lo) => entries.slice(lo - 1),
       cells: () => [],
       dots: () => [],
       collectable: () => [],
@@ -92,6 +92,13 @@ describe('the tag indexes of a store', () => {
     expect(indexes.findCells(DEFAULT_BUCKET, 'all', {})).toBeUndefined();
     expect(indexes.bytes).toBe(0);
     expect(events).toMatchObject([{ level: 'warn', event: 'tag-index-discarded' }]);
+  });
+
+  test('are not built ahead of a lookup in a nearly full heap', () => {
+    const { indexes, memory } = open(10_000_000);
+    memory.usedBytes = memory.limitBytes - 1;
+    expect(indexes.prepare(DEFAULT_BUCKET)).toBeUndefined();
+    expect(indexes.bytes).toBe(0);
   });
 
   test('stop a build that does not fit, and do not repeat it at once', async () => {
