@@ -19,6 +19,9 @@ const SMALL = 10_000;
 const BATCH = 250;
 const WINDOW_MS = 250;
 const CALLERS = 64;
+/** The compiler's threads count as CPU time, and they need this many calls to optimize a write. */
+const WARM_UP_CALLS = 20_000;
+const PREPARED_PATCHES = 1_000;
 const WRITERS = 20;
 const PATCHES = 1_000;
 const MIN_SPEED_RATIO = 0.6;
@@ -71,6 +74,13 @@ async function runWindow(bucket: Bucket<Fields>, keys: number, callers: number, 
   return (1000 * (readOwnCpuMs() - startedAt)) / calls;
 }
 
+async function warmUp(bucket: Bucket<Fields>, keys: number, call: Call): Promise<void> {
+  for (let calls = 0; calls < WARM_UP_CALLS; calls += CALLERS) {
+    const callOnce = (_: unknown, i: number) => call(bucket, toKey(random.integer(0, keys - 1)), calls + i);
+    await Promise.all(Array.from({ length: CALLERS }, callOnce));
+  }
+}
+
 async function measureCalls(peer: Peer, fields: number, keys: number): Promise<string[][]> {
   const object = buildObject(fields);
   const lww = peer.bucket<Fields>('lww');
@@ -81,7 +91,11 @@ async function measureCalls(peer: Peer, fields: number, keys: number): Promise<s
   }
   const get: Call = (bucket, key) => bucket.get(key);
   const set: Call = (bucket, key) => bucket.set(key, object);
-  const patch: Call = (bucket, key, n) => bucket.patch(key, buildField(n % fields, n));
+  // Like the object of `set`, they are built outside the windows.
+  const patches = Array.from({ length: PREPARED_PATCHES }, (_, n) => buildField(n % fields, n));
+  const patch: Call = (bucket, key, n) => bucket.patch(key, patches[n % PREPARED_PATCHES] as Fields);
+  await warmUp(lww, keys, set);
+  await warmUp(record, keys, patch);
   const cases = [
     ['patch, 1 caller', 1, set, patch],
     [`patch, ${CALLERS} callers`, CALLERS, set, patch],
