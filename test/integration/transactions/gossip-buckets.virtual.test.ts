@@ -257,17 +257,17 @@ describe('in a cluster', () => {
     expect(await readSale(depot, id)).toEqual(SOLD);
   });
 
-  test('commits with idempotency keys return the sums of one serial order in every bucket', async () => {
-    const id = nextId();
-    const add = (peer: Peer) =>
-      peer
-        .atomic()
-        .set(`${id}/${peer.name}`, 1)
-        .incr(id, 1, points)
-        .commit({ idempotencyKey: `${id}/${peer.name}` });
-    const commits = await Promise.all(mesh.peers.map(add));
-    const sums = commits.map((commit) => (commit.ok ? commit.results[1]?.value : undefined));
-    expect(new Set(sums)).toEqual(new Set([1, 2, 3]));
+  test('an idempotency key orders every part of a commit among the conditions of its bucket', async () => {
+    // Each bucket has its own decider, which may be the same peer by chance.
+    const sales = mesh.peers.flatMap((seller) => [stock, points].map((counter) => ({ seller, counter })));
+    for (const { seller, counter } of sales) {
+      const id = nextId();
+      const commit = seller.atomic().set(id, 1).incr(id, 1, counter).commit({ idempotencyKey: id });
+      const bounded = mesh.peers.map((peer) => peer.incr(id, 1, { ...counter, max: 10 }));
+      const [committed, ...added] = await Promise.all([commit, ...bounded]);
+      const sums = [committed.ok && committed.results[1]?.value, ...added.map(({ value }) => value)];
+      expect(new Set(sums)).toEqual(new Set([1, 2, 3, 4]));
+    }
   });
 
   test.each([2, 5, 10, 30, 50])('bounds in two buckets hold for all peers, %i ms apart', async (delayMs) => {
