@@ -1,6 +1,6 @@
 /* Applies a patch to the stored text of a record. It scans the object only up to the last field that changes. */
 import { findClosingQuote } from '../base/json-text.ts';
-import { joinTimes, type StoredRecord } from './record-codec.ts';
+import { type StoredRecord, trimTimes } from './record-codec.ts';
 import { expandTime, findTimeAfter, maxTime, NEVER, type RecordTime, shortenTime } from './record-time.ts';
 
 /** The JSON text of each field, or `null` to remove it, by name as JSON text. */
@@ -14,9 +14,6 @@ interface Target {
   readonly end: number;
 }
 
-/** No time has this text. */
-const REMOVED = ',';
-
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const OPENING_BRACKET = 0x5b;
@@ -27,30 +24,62 @@ const CLOSING_BRACE = 0x7d;
 export function patchRecord(record: StoredRecord, changes: Changes, now: RecordTime): StoredRecord {
   const { json } = record;
   const { targets, scanned } = findTargets(json, changes);
-  const times = record.fieldTimes === '' ? [] : record.fieldTimes.split(',');
-  while (times.length < scanned) times.push('');
-  const time = findTimeAfter(findLatestTime(record, changes, targets, times), now);
-  const shortTime = shortenTime(time, record.createdAt);
+  const { unchanged, replaced } = cutTimes(record.fieldTimes, targets, scanned);
+  const time = findTimeAfter(findLatestTime(record, changes, replaced), now);
+  const newTime = `${shortenTime(time, record.createdAt)},`;
   let properties = '';
+  let times = '';
   let copiedUpTo = 1;
-  for (const { name, position, start, end } of targets) {
+  for (const [i, { name, start, end }] of targets.entries()) {
     const text = changes.get(name);
     properties = append(properties, json.slice(copiedUpTo, start - 1));
-    if (text !== null) properties = append(properties, `${name}:${text}`);
+    times += unchanged[i] as string;
     copiedUpTo = end + 1;
-    times[position] = text === null ? REMOVED : shortTime;
+    if (text === null) continue;
+    properties = append(properties, `${name}:${text}`);
+    times += newTime;
   }
   properties = append(properties, json.slice(copiedUpTo, -1));
+  times += unchanged.at(-1) as string;
   for (const [name, text] of listAdditions(changes, targets)) {
     properties = append(properties, `${name}:${text}`);
-    times.push(shortTime);
+    times += newTime;
   }
   return {
     ...record,
     json: `{${properties}}`,
-    fieldTimes: joinTimes(times.includes(REMOVED) ? times.filter((short) => short !== REMOVED) : times),
+    fieldTimes: trimTimes(times),
     removals: updateRemovals(record.removals, changes, time),
   };
+}
+
+/**
+ * Returns the times of the targets, and the runs of times around them. Each time in a run ends with a comma, and the
+ * last run reaches at least up to the last scanned property.
+ */
+function cutTimes(
+  fieldTimes: string,
+  targets: readonly Target[],
+  scanned: number,
+): { unchanged: string[]; replaced: string[] } {
+  const times = fieldTimes === '' ? '' : `${fieldTimes},`;
+  const unchanged: string[] = [];
+  const replaced: string[] = [];
+  let offset = 0;
+  let next = 0;
+  const takeUpTo = (position: number): string => {
+    const start = offset;
+    for (; next < position && offset < times.length; next++) offset = times.indexOf(',', offset) + 1;
+    const omitted = ','.repeat(position - next);
+    next = position;
+    return times.slice(start, offset) + omitted;
+  };
+  for (const { position } of targets) {
+    unchanged.push(takeUpTo(position));
+    replaced.push(takeUpTo(position + 1).slice(0, -1));
+  }
+  unchanged.push(takeUpTo(scanned) + times.slice(offset));
+  return { unchanged, replaced };
 }
 
 function append(properties: string, more: string): string {
@@ -60,19 +89,25 @@ function append(properties: string, more: string): string {
 
 /** `scanned` counts the properties that the search has passed. They are all of them if a field is not in the object. */
 function findTargets(json: string, changes: Changes): { targets: Target[]; scanned: number } {
+  // Copying and hashing every name would cost more than the whole scan.
+  const endings = new Set<number>();
+  for (const name of changes.keys()) endings.add(readEnding(name, name.length));
   const targets: Target[] = [];
   let scanned = 0;
   let start = 1;
   while (start < json.length - 1 && targets.length < changes.size) {
     const nameEnd = findClosingQuote(json, start) + 1;
     const end = findValueEnd(json, nameEnd);
-    const name = json.slice(start, nameEnd);
-    if (changes.has(name)) targets.push({ name, position: scanned, start, end });
+    const name = endings.has(readEnding(json, nameEnd)) ? json.slice(start, nameEnd) : undefined;
+    if (name !== undefined && changes.has(name)) targets.push({ name, position: scanned, start, end });
     scanned++;
     start = end + 1;
   }
   return { targets, scanned };
 }
+
+/** Returns the code of the character before the closing quote of a name. */
+const readEnding = (json: string, nameEnd: number): number => json.charCodeAt(nameEnd - 2);
 
 /** Returns the offset of the comma or the brace that follows a value. */
 function findValueEnd(json: string, from: number): number {
@@ -90,11 +125,10 @@ function findValueEnd(json: string, from: number): number {
 function findLatestTime(
   { createdAt, forgottenUpTo, removals }: StoredRecord,
   changes: Changes,
-  targets: readonly Target[],
-  times: readonly string[],
+  replaced: readonly string[],
 ): RecordTime {
   let latest = forgottenUpTo;
-  for (const { position } of targets) latest = maxTime(latest, expandTime(times[position] ?? '', createdAt));
+  for (const short of replaced) latest = maxTime(latest, expandTime(short, createdAt));
   if (removals.size === 0) return latest;
   for (const name of changes.keys()) latest = maxTime(latest, removals.get(name) ?? NEVER);
   return latest;

@@ -174,9 +174,10 @@ export const toMeta = ({ expiry, tags }: RecordContent): EntryMeta | undefined =
   buildMeta(fromRegister(expiry) as number | undefined, fromRegister(tags) as string[] | undefined);
 
 /** A missing time means the creation, so this drops the empty times from the end of `times`. */
-export function joinTimes(times: string[]): string {
-  while (times.at(-1) === '') times.pop();
-  return times.join(',');
+export function trimTimes(times: string): string {
+  let end = times.length;
+  while (times[end - 1] === ',') end--;
+  return times.slice(0, end);
 }
 
 export function toStoredRecord({ deletedAt, deletedUpTo }: Deletes, content: RecordContent): StoredRecord {
@@ -199,7 +200,7 @@ export function toStoredRecord({ deletedAt, deletedUpTo }: Deletes, content: Rec
     deletedAt,
     deletedUpTo,
     json: `{${properties.join(',')}}`,
-    fieldTimes: joinTimes(times),
+    fieldTimes: trimTimes(times.join(',')),
     removals,
     expiryTime: expiry.time,
     tagsTime: tags.time,
