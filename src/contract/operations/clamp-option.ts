@@ -24,12 +24,14 @@ export function decodeClamp<T>(name: string, options: T): T {
   return isBoundedIncrement(name, options) ? { clamp: true, ...options } : options;
 }
 
-/** How a peer of 0.1.0 rejects the bounds that it lacks. */
+/** How the errors of 0.1.0 for the bounds that it lacks end. */
 const REFUSALS: readonly string[] = ['unknown option "clamp"', 'unknown option "max"'];
 
 /** Names the cause if a peer of 0.1.0 has rejected the bounds of an increment. It returns any other error as it is. */
 export function explainBoundRefusal(name: string, error: RumeurError): RumeurError {
-  if (findTraits(name)?.effect !== 'increment' || !REFUSALS.includes(error.message)) return error;
+  if (findTraits(name)?.effect !== 'increment' || error.code !== 'ARGUMENT_INVALID') return error;
+  // eslint-disable-next-line rumeur/no-error-text -- That release names the option only in its message.
+  if (!REFUSALS.some((ending) => error.message.endsWith(ending))) return error;
   return new RumeurError(
     'INVALID_STATE',
     'the peer runs Rumeur 0.1.0, which lacks "max", and "min" without "clamp"',
