@@ -103,6 +103,9 @@ describe.each([10, 30])('among %i peers, a write reaches all within 2 s', (size)
       for (const peer of unreached) world.network.partitionOneWay(victim, peer, 'drop');
       writer.set('last', 'value');
       world.run(world.now + 50);
+      // If the only open link of the writer is lazy, the write leaves it later.
+      const hasSurvivor = () => world.running.some((peer) => peer !== victim && haveAll([peer], 'last'));
+      expect(within(world, 1_000, hasSurvivor)).toBe(true);
       victim.crash({ silent });
       if (!silent) world.network.heal();
       expect(within(world, 1_950, () => haveAll(world.running, 'last'))).toBe(true);
