@@ -49,7 +49,8 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     for (const peer of [4, 5, 6]) {
       const listed = await runAt(peer, 'getPeers --json');
       const others = JSON.parse(listed.stdout) as PeerInfo[];
-      expect(others.map(({ state }) => state)).toEqual(['connected', 'connected', 'connected']);
+      const states = others.map(({ state }) => state).sort();
+      expect(states).toEqual(['alive', 'alive', 'connected', 'connected', 'connected']);
     }
   });
 

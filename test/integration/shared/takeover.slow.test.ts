@@ -50,10 +50,12 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     const message = db.subscribe('news').next();
     await db.set('online', true, { ephemeral: true });
     await other.set('k1', 1);
-    await db.getOrSet('cached', () => endOwner(signal).then(() => 'loaded'));
+    expect(await db.getOrSet('cached', () => endOwner(signal).then(() => 'loaded'))).toBe('loaded');
     await other.set('k2', 2);
 
-    expect(await other.get('cached')).toBe('loaded');
+    // The new owner cannot know the invalidations from before its start, so it stores only a later load.
+    expect(await db.getOrSet('cached', () => 'reloaded')).toBe('reloaded');
+    expect(await other.get('cached')).toBe('reloaded');
     for (const stream of [watch, feed]) {
       const keys = [];
       for await (const item of stream) {

@@ -487,8 +487,10 @@ describe('devices follow the restored data, and each pending write applies once'
     await connectedTab.waitUntil('it has the newer data', ({ values }) => 'new' in values);
 
     await restore(backup);
-    device.goOnline();
+    // A later write of the first device would make the other one report its own value of that key as lost.
     other.goOnline();
+    await otherTab.waitUntil('it has the restored data', ({ values }) => 'old' in values);
+    device.goOnline();
     await connectedTab.waitUntil('it has the restored data', ({ values }) => 'old' in values);
     await expectEverywhere([tab, otherTab, connectedTab], { todo: { count: 111 }, old: 1 });
     await expectRejected(tab, []);
