@@ -1,10 +1,11 @@
+import { getOrCreate } from '../../model/base/collections.ts';
 import { isSystemBucket, type PeerId } from '../../model/base/ids.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { Link, PendingPing } from '../../protocol/link-state.ts';
 import type { MemberRecord } from '../../protocol/member-records.ts';
 import type { Ping, ProgressReport } from '../../protocol/messages.ts';
 import type { BucketState } from '../core/bucket-state.ts';
-import { actsAsMember, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
+import { actsAsMember, findLink, linkedPeers, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import type { CompletenessRow, StoredState } from '../state/store-interface.ts';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.ts';
@@ -73,6 +74,13 @@ export class MemberProgress {
     return members.listActive().some(({ peer }) => peer !== self.peer && !isLinked(peer));
   }
 
+  /** Call it when a member's record has arrived. The first pong of a link usually precedes that record. */
+  requestFirstReport(turn: Turn, peer: PeerId): void {
+    if (this.#reports.has(peer)) return;
+    const link = findLink(this.#core, peer);
+    if (link) turn.emit({ kind: 'rttWanted', link });
+  }
+
   /** Returns the reports for the pong that answers `ping`. */
   listReports(turn: Turn, link: Link, ping: Ping): ProgressReport[] {
     const own = this.#buildOwnReport(turn);
@@ -99,7 +107,7 @@ export class MemberProgress {
   /** The reports take turns on each link. */
   #takeRelayedReports({ now, wall }: Turn, link: Link): ProgressReport[] {
     const relayed: ProgressReport[] = [];
-    const queue = this.#relayQueues.getOrInsertComputed(link, () => this.#reports.entries());
+    const queue = getOrCreate(this.#relayQueues, link, () => this.#reports.entries());
     const count = Math.min(MAX_RELAYED_REPORTS, this.#reports.size);
     while (relayed.length < count) {
       const next = queue.next();

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { readBackup } from '../../../src/backup/format/read-backup.ts';
 import { connect } from '../../../src/client/connect.ts';
 import type { AtomicOperation, Database, Peer } from '../../../src/index.ts';
 import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.ts';
+import { streamBytes, takeBackup } from '../../tools/backup.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
 import { type DelayedMesh, getUrl, openDelayedMesh } from '../../tools/delayed-mesh.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
@@ -227,6 +229,25 @@ describe('in a cluster', () => {
     expect(await office.get(id)).toEqual({ total: 4, isPaid: true });
   });
 
+  test('a backup at the executing peer has every part of a sale or none', async () => {
+    const prefix = `${nextId()}/`;
+    const stop = new AbortController();
+    const sellers = ['a', 'b', 'c'].map(async (seller) => {
+      for (let n = 0; !stop.signal.aborted; n++) await sell(till, prefix + seller + n).commit({ acks: 1 });
+    });
+    await eventually('the till sells', async () => (await till.count({ prefix })) > 0);
+    const backup = await takeBackup(till).finally(() => stop.abort());
+    await Promise.all(sellers);
+    const { chunks } = await readBackup(streamBytes(backup));
+    const keys = (await Array.fromAsync(chunks)).flatMap(({ cells }) => cells.flat().map(({ key }) => key));
+    const sold = keys.filter((key) => key.startsWith(prefix));
+    const partCounts = Map.groupBy(sold, String)
+      .values()
+      .map(({ length }) => length);
+    expect(new Set(partCounts)).toEqual(new Set([SOLD.length]));
+    expect(await till.count({ prefix })).toBeGreaterThan(sold.length / SOLD.length);
+  });
+
   test('concurrent attempts with one idempotency key count once', async () => {
     const id = nextId();
     const results = await Promise.all(
@@ -234,6 +255,19 @@ describe('in a cluster', () => {
     );
     expect(new Set(results.map((result) => JSON.stringify(result))).size).toBe(1);
     expect(await readSale(depot, id)).toEqual(SOLD);
+  });
+
+  test('an idempotency key orders every part of a commit among the conditions of its bucket', async () => {
+    // Each bucket has its own decider, which may be the same peer by chance.
+    const sales = mesh.peers.flatMap((seller) => [stock, points].map((counter) => ({ seller, counter })));
+    for (const { seller, counter } of sales) {
+      const id = nextId();
+      const commit = seller.atomic().set(id, 1).incr(id, 1, counter).commit({ idempotencyKey: id });
+      const bounded = mesh.peers.map((peer) => peer.incr(id, 1, { ...counter, max: 10 }));
+      const [committed, ...added] = await Promise.all([commit, ...bounded]);
+      const sums = [committed.ok && committed.results[1]?.value, ...added.map(({ value }) => value)];
+      expect(new Set(sums)).toEqual(new Set([1, 2, 3, 4]));
+    }
   });
 
   test.each([2, 5, 10, 30, 50])('bounds in two buckets hold for all peers, %i ms apart', async (delayMs) => {
