@@ -107,7 +107,9 @@ function describeUnknownField(name: string, fieldNames: readonly string[]): stri
     : `unknown field; valid fields: ${fieldNames.join(', ')}`;
 }
 
-const MAX_SHOWN_PROBLEMS = 20;
+/** A data file in place of the config has thousands of problems, most with the same text. */
+const MAX_SHOWN_PROBLEMS = 50;
+const MAX_SHOWN_ALIKE = 10;
 const HINT = 'docs/reference/config.md lists every field';
 
 /**
@@ -115,7 +117,9 @@ const HINT = 'docs/reference/config.md lists every field';
  * @param source the name of the file, or a description of where the config came from
  */
 export function configError(source: string, problems: readonly ConfigProblem[]): RumeurError {
-  const shown = problems.slice(0, MAX_SHOWN_PROBLEMS);
+  const groups = Map.groupBy(problems, ({ text }) => text);
+  const samples = new Set(groups.values().flatMap((group) => group.slice(0, MAX_SHOWN_ALIKE)));
+  const shown = problems.filter((problem) => samples.has(problem)).slice(0, MAX_SHOWN_PROBLEMS);
   const lines = shown.map(({ path, text }) => (path.length === 0 ? text : `${formatPath(path)}: ${text}`));
   if (problems.length !== 1) lines.unshift(`${problems.length} problems`);
   if (problems.length > shown.length) lines.push(`and ${problems.length - shown.length} more`);

@@ -57,7 +57,7 @@ describe('loadConfig with a file', () => {
   test('lists only the first problems of a data file', async () => {
     const fields = Array.from({ length: 100 }, (_, i) => `"user${i}":1`);
     const path = await createFile('a.json', `{"port":1,${fields.join()}}`);
-    await expect(loadConfig(path)).rejects.toThrow(/100 problems(\n.*){20}\n {2}and 80 more$/);
+    await expect(loadConfig(path)).rejects.toThrow(/100 problems(\n.*){10}\n {2}and 90 more$/);
   });
 
   test('accepts a byte order mark, and replaces invalid name characters with dashes', async () => {
