@@ -28,9 +28,7 @@ test('each guide with commands links to the note on shells, once', () => {
   const guides = readPages().filter(
     (page) => page.path.startsWith('docs/guides/') && listCommands(page).length > 0,
   );
-  const silent = guides.filter(
-    ({ text }) => text.match(/getting-started\.md#shells/g)?.length !== 1,
-  );
+  const silent = guides.filter(({ text }) => text.match(/getting-started\.md#shells/g)?.length !== 1);
   expect(silent.map(({ path }) => path)).toEqual([]);
   expect(readPage('docs/getting-started.md').text).toMatch(/interactivecomments.*Git Bash/);
 });
