@@ -146,15 +146,34 @@ export function splitRows(input: string, dialect: Dialect, quoting: Quoting | un
  * which fields had quotes, and takes a quote after a space for text. Spaces at the very end stay, because the next
  * chunk may continue their field.
  */
-function removePadding(text: string, { delimiter, newline }: Dialect, quoting: Quoting | undefined): string {
+function removePadding(input: string, { delimiter, newline }: Dialect, quoting: Quoting | undefined): string {
   const separator = `[${RegExp.escape(delimiter)}${newline}]`;
-  // As in Papa Parse, a quote closes a field only at the end of that field.
-  const quoted = `"[^"]*(?:"(?:"|(?!\\s*?${separator}))[^"]*)*"?`;
-  const kept = quoting === 'none' ? '(?!)' : quoted;
-  const leading = `(${separator})(?: *(${kept})| +)`;
+  const leading = quoting === 'none' ? `(${separator}) +` : `(${separator})(?: *(")| +)`;
   // Only the first space of a run starts a match, so that a long run takes linear time.
   const trailing = ` (?<!  ) *(?=${separator}|\\r\\n)`;
-  return (newline + text).replace(new RegExp(`${leading}|${trailing}`, 'g'), '$1$2').slice(1);
+  const padding = new RegExp(`${leading}|${trailing}`, 'g');
+  // As in Papa Parse, a quote closes a field only at the end of that field.
+  const innerQuote = new RegExp(`""|"(?=\\s*?${separator})`, 'g');
+  const text = newline + input;
+  let result = '';
+  let copiedUpTo = 0;
+  for (let match = padding.exec(text); match; match = padding.exec(text)) {
+    const [found, before = '', quote = ''] = match;
+    if (found !== before + quote) {
+      result += text.slice(copiedUpTo, match.index) + before + quote;
+      copiedUpTo = padding.lastIndex;
+    }
+    if (quote !== '') padding.lastIndex = skipQuotedField(text, padding.lastIndex, innerQuote);
+  }
+  return copiedUpTo === 0 ? input : (result + text.slice(copiedUpTo)).slice(1);
+}
+
+/** Returns the position after the closing quote. One pattern for a whole field could overflow the stack. */
+function skipQuotedField(text: string, start: number, innerQuote: RegExp): number {
+  innerQuote.lastIndex = start;
+  let match = innerQuote.exec(text);
+  while (match?.[0] === '""') match = innerQuote.exec(text);
+  return match ? innerQuote.lastIndex : text.length;
 }
 
 /** The CR of a CR LF is part of the last field, unless that field is quoted. */

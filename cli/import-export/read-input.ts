@@ -10,6 +10,8 @@ import { parseLine, parseMember, type ParsedRecord } from './record-format.ts';
 
 type Entries = Iterable<ParsedRecord | ExportManifest>;
 
+const ARRAY_PROBLEM = 'expected one record per line, found a JSON array (add --format json)';
+
 export interface InputOptions extends CsvOptions {
   readonly file: string;
   /** The encoding of a file without a byte order mark. The default is UTF-8. */
@@ -53,6 +55,7 @@ function createReader(options: InputOptions): RecordReader {
   if (format === 'json') return createJsonReader(options);
   if (isTabular(format) && keyField) return new CsvReader(keyField, options);
   return createSplittingReader(new LineSplitter(), (number, text) => {
+    if (number === 1 && text.startsWith('[')) return { number, problem: ARRAY_PROBLEM };
     if (!keyField) return parseManifestLine(number, text) ?? parseLine(number, text, limits);
     try {
       return parsePlainRecord(number, text, keyField, limits);

@@ -249,6 +249,12 @@ test('NDJSON can have plain records too', async () => {
   ]);
 });
 
+test('a JSON array in place of NDJSON is named', async () => {
+  expect(await read('ndjson', '[\n{"id":1}\n]\n', 'id')).toContainEqual(
+    problem(1, undefined, '--format json'),
+  );
+});
+
 test('each duplicate key is found with the previous line that has it', () => {
   const keys = new DuplicateKeys();
   for (const [line, key] of [
