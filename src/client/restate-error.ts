@@ -1,3 +1,4 @@
+/* eslint-disable rumeur/no-error-text -- It only rewords errors, and a peer states the options only in its hint. */
 /**
  * A peer describes a wrong call in the terms of its operation, and lists the options of the protocol. The caller of
  * the library knows only its methods and their options.
