@@ -22,8 +22,8 @@ import { listUserBuckets } from './inspection/bucket-status.ts';
 import { KeptDataSurvey } from './inspection/kept-data-survey.ts';
 import type { ReplicaLoop } from './replica-loop.ts';
 
-/** A live member announces a delete within one interval. The others allow for its flush and for relays. */
-const AWAITED_INTERVALS = 3;
+/** A live member announces a delete within two intervals. Without a link to it, each relay waits for a heartbeat. */
+const AWAITED_INTERVALS = 6;
 const POLL_MS = 100;
 /** How many tombstones are written at once. It leaves room for the writes of clients. */
 const WRITES_PER_PAGE = 128;
