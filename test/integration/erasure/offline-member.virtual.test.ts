@@ -250,13 +250,18 @@ test('after an erasure, a heal and compact, no file has the erased value or the 
   expect(findInFiles(fixture.folder, 'an order of another customer')).toHaveLength(3);
 });
 
-test('a counter that is busy during the cut keeps its later increments, until a second erasure', async () => {
-  const email = 'zoe.martin@example.org';
+const BURST = 2 * MAX_EARLIER_TOTALS;
+
+/**
+ * The shop adds `BURST` points before the erasure and again after it, while it is cut off.
+ * @param pauseMs an extra pause between two increments, except around the erasure
+ */
+async function eraseBusyCounter(email: string, pauseMs = 0) {
   const points = { bucket: 'points' };
   const { office, shop, cut, heal } = await openPair();
-  const burst = 2 * MAX_EARLIER_TOTALS;
   const sell = async (): Promise<void> => {
-    for (let i = 0; i < burst; i++) {
+    for (let i = 0; i < BURST; i++) {
+      if (i > 0 && pauseMs > 0) await sleep(pauseMs);
       await shop.incr(email, 1, points);
       await tick();
     }
@@ -267,10 +272,20 @@ test('a counter that is busy during the cut keeps its later increments, until a 
   await tick();
   await sell();
   await heal();
-  const kept = await office.get(email, points);
-  expect(kept).toBeGreaterThanOrEqual(burst);
-  expect(kept).toBeLessThan(2 * burst);
-  await office.clear({ ...points, prefix: email });
+  return { office, shop, kept: await office.get(email, points) };
+}
+
+test.failing('a counter that is busy during the cut shows no erased increment', async () => {
+  const { kept } = await eraseBusyCounter('zoe.martin@example.org', 1_000);
+  expect(kept).toBe(BURST);
+});
+
+test('a counter that is busy during the cut keeps its later increments, until a second erasure', async () => {
+  const email = 'zoe.martin@example.org';
+  const { office, shop, kept } = await eraseBusyCounter(email);
+  expect(kept).toBeGreaterThanOrEqual(BURST);
+  expect(kept).toBeLessThan(2 * BURST);
+  await office.clear({ bucket: 'points', prefix: email });
   for (const peer of [shop, office]) expect((await peer.compact()).kept).toEqual([]);
   expect(findInFiles(fixture.folder, email)).toEqual([]);
 });
