@@ -51,6 +51,8 @@ export interface EntryMeta {
   readonly deletedTotals?: readonly DeletedTotalRow[];
   /** The totals that this one continues, oldest first. See `policies/counter-erasure.ts`. */
   readonly earlierTotals?: readonly EarlierTotal[];
+  /** Marks `earlierTotals` that omit some totals. */
+  readonly isThinned?: true;
   /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */
   readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
   /** In the tombstone of a record, the times of its deletes. See `policies/record-codec.ts`. */
@@ -67,7 +69,7 @@ export const MAX_DELETED_TOTALS_LENGTH = 16_000;
 /** The maximum number of writes that one tombstone is pinned to. Further writes get a further tombstone. */
 export const MAX_PINS = 256;
 /** The maximum number of earlier totals in one write of a counter. */
-export const MAX_EARLIER_TOTALS = 8;
+export const MAX_EARLIER_TOTALS = 250;
 
 /**
  * Builds the metadata of a value.

@@ -5,7 +5,7 @@
  */
 import type { Cell } from '../cell.ts';
 import { type Entry, sealEntry } from '../entry.ts';
-import { buildMeta, type EarlierTotal, MAX_EARLIER_TOTALS } from '../entry-metadata.ts';
+import { buildMeta, type EarlierTotal, type EntryMeta, MAX_EARLIER_TOTALS } from '../entry-metadata.ts';
 import { createStamp, type Stamp, stampMillis } from '../timestamp.ts';
 import { getExpiry, hasValue } from '../ttl.ts';
 import type { Erasure } from '../write-op.ts';
@@ -15,17 +15,23 @@ import type { WriteContent } from './policy.ts';
 
 /** The usual window of a rate limit is at most this long. */
 const SHORT_WINDOW_MS = 900_000;
+/** Each write repeats its history. A counter that has exceeded `MAX_EARLIER_TOTALS` is hot, and keeps only this many. */
+export const MAX_THINNED_TOTALS = 8;
+
+type History = Pick<EntryMeta, 'earlierTotals' | 'isThinned'>;
 
 /** A history doubles the cost of an increment, and the amounts of such a total vanish without it. */
 export const expiresSoon = (total: Entry): boolean =>
   getExpiry(total) <= stampMillis(total.stamp) + SHORT_WINDOW_MS;
 
 /** Returns the earlier totals of the write that follows `previous`, whose total is `total`. */
-export function extendHistory(previous: Entry, total: number): EarlierTotal[] {
+export function extendHistory(previous: Entry, total: number): History {
   const latest: EarlierTotal = [stampMillis(previous.stamp), previous.seq, total];
-  const history = [...(previous.meta?.earlierTotals ?? []), latest];
-  if (history.length > MAX_EARLIER_TOTALS) history.splice(findShortestLived(history), 1);
-  return history;
+  const earlierTotals = [...(previous.meta?.earlierTotals ?? []), latest];
+  const isComplete = !previous.meta?.isThinned && earlierTotals.length <= MAX_EARLIER_TOTALS;
+  if (isComplete) return { earlierTotals };
+  while (earlierTotals.length > MAX_THINNED_TOTALS) earlierTotals.splice(findShortestLived(earlierTotals), 1);
+  return { earlierTotals, isThinned: true };
 }
 
 /** Returns the index of the total that was replaced soonest. It is the least likely one to precede an erasure. */

@@ -232,7 +232,7 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   const windowTotals = previous ? [previous] : visible;
   let meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
   const keepsHistory = writer.isCutOff && previous !== undefined && !expiresSoon(previous);
-  if (keepsHistory) meta = { ...meta, earlierTotals: extendHistory(previous, before.total) };
+  if (keepsHistory) meta = { ...meta, ...extendHistory(previous, before.total) };
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
@@ -323,7 +323,7 @@ function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | unde
 /** Earlier totals have the sequence numbers of their writer id, so they mean nothing under another. */
 function omitHistory(meta: EntryMeta | undefined): EntryMeta | undefined {
   if (!meta?.earlierTotals) return meta;
-  const { earlierTotals: _omitted, ...rest } = meta;
+  const { earlierTotals: _totals, isThinned: _isThinned, ...rest } = meta;
   return rest;
 }
 

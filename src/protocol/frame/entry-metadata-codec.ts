@@ -46,6 +46,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   deletedTotals: areDeletedTotals,
   earlierTotals: (value) =>
     Array.isArray(value) && value.length <= MAX_EARLIER_TOTALS && value.every(isEarlierTotal),
+  isThinned: (value) => value === true,
   pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
   deletes: (value) => typeof value === 'string',
 };

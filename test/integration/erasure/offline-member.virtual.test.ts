@@ -4,7 +4,6 @@ import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConfigInput, Database, Peer } from '../../../src/index.ts';
-import { MAX_EARLIER_TOTALS } from '../../../src/model/entry-metadata.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { findInFiles } from '../../tools/find-in-files.ts';
 import { TEST_CLUSTER } from '../../tools/cluster-name.ts';
@@ -250,7 +249,7 @@ test('after an erasure, a heal and compact, no file has the erased value or the 
   expect(findInFiles(fixture.folder, 'an order of another customer')).toHaveLength(3);
 });
 
-const BURST = 2 * MAX_EARLIER_TOTALS;
+const BURST = 16;
 
 /**
  * The shop adds `BURST` points before the erasure and again after it, while it is cut off.
@@ -275,7 +274,7 @@ async function eraseBusyCounter(email: string, pauseMs = 0) {
   return { office, shop, kept: await office.get(email, points) };
 }
 
-test.failing('a counter that is busy during the cut shows no erased increment', async () => {
+test('a counter that is busy during the cut shows no erased increment', async () => {
   const { kept } = await eraseBusyCounter('zoe.martin@example.org', 1_000);
   expect(kept).toBe(BURST);
 });
@@ -283,8 +282,7 @@ test.failing('a counter that is busy during the cut shows no erased increment', 
 test('a counter that is busy during the cut keeps its later increments, until a second erasure', async () => {
   const email = 'zoe.martin@example.org';
   const { office, shop, kept } = await eraseBusyCounter(email);
-  expect(kept).toBeGreaterThanOrEqual(BURST);
-  expect(kept).toBeLessThan(2 * BURST);
+  expect(kept).toBe(BURST);
   await office.clear({ bucket: 'points', prefix: email });
   for (const peer of [shop, office]) expect((await peer.compact()).kept).toEqual([]);
   expect(findInFiles(fixture.folder, email)).toEqual([]);

@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import type { WriterId } from '../../../../src/model/base/ids.ts';
 import type { Cell } from '../../../../src/model/cell.ts';
 import { sealEntry } from '../../../../src/model/entry.ts';
-import { MAX_EARLIER_TOTALS } from '../../../../src/model/entry-metadata.ts';
 import { prepareErasure } from '../../../../src/model/erasure/prepare-erasure.ts';
 import { counter, counterValue } from '../../../../src/model/policies/counter.ts';
+import { MAX_THINNED_TOTALS } from '../../../../src/model/policies/counter-erasure.ts';
 import type { WriteContent, WriterState } from '../../../../src/model/policies/policy.ts';
 import { createStamp, STAMP_ZERO } from '../../../../src/model/timestamp.ts';
 import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
@@ -41,21 +41,28 @@ const listTimes = (first: number, length: number): number[] => Array.from({ leng
 test('an erasure between two bursts removes exactly the first, and only once', () => {
   const office = createWriter('o', false);
   const erasure = { before: createStamp(5_000) };
-  const cell = count([...listTimes(1_000, 50), ...listTimes(9_000, 30)]);
-  expect(cell[0]?.meta?.earlierTotals).toHaveLength(MAX_EARLIER_TOTALS);
+  const cell = count([...listTimes(1_000, 500), ...listTimes(9_000, 30)]);
+  expect(cell[0]?.meta?.earlierTotals).toHaveLength(MAX_THINNED_TOTALS);
   const erased = admit(cell, office, 10_000, prepareErasure(counter, cell, erasure, office));
   expect(counterValue(erased)).toBe(30);
   expect(prepareErasure(counter, erased, erasure, office)).toBeUndefined();
 });
 
-test('an erasure within a burst loses no later increment', () => {
+function readAfterErasure(cell: Cell, time: number): number {
   const office = createWriter('o', false);
-  const cell = count(listTimes(1, 40));
-  for (const time of listTimes(1, 40)) {
-    const tombstone = prepareErasure(counter, cell, { before: createStamp(time) }, office);
-    const erased = tombstone ? admit(cell, office, 100, tombstone) : cell;
-    expect(counterValue(erased)).toBeGreaterThanOrEqual(41 - time);
-  }
+  const tombstone = prepareErasure(counter, cell, { before: createStamp(time) }, office);
+  return counterValue(tombstone ? admit(cell, office, 10_000, tombstone) : cell);
+}
+
+test('an erasure at any point of 250 increments removes exactly the earlier ones', () => {
+  const cell = count(listTimes(1, 250));
+  for (const time of listTimes(1, 250)) expect(readAfterErasure(cell, time)).toBe(251 - time);
+});
+
+test('an erasure within a longer burst loses no later increment', () => {
+  const cell = count(listTimes(1, 400));
+  for (const time of listTimes(1, 400))
+    expect(readAfterErasure(cell, time)).toBeGreaterThanOrEqual(401 - time);
 });
 
 test('a linked peer and the window of a rate limit store no earlier totals', () => {
