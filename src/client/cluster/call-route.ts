@@ -6,6 +6,7 @@ import {
   getTextOption,
   listCallKeys,
   listIncrementKeys,
+  listMemberKeys,
   listReadOnlyKeys,
 } from '../../contract/operations/call-keys.ts';
 import type { KeyAccess } from '../../contract/operations/call-order.ts';
@@ -24,11 +25,11 @@ export interface CallRoute {
   readonly target: 'balanced' | 'leader' | 'pinned' | 'first-available' | 'first';
   /** `undefined` for a lock request that names no bucket. */
   readonly bucket: string | undefined;
-  /** From `listCallKeys`. */
+  /** From `listCallKeys` and `listMemberKeys`. */
   readonly keys: readonly string[];
   /** From `listReadOnlyKeys`. */
   readonly readOnlyKeys: readonly string[];
-  /** From `listIncrementKeys`. */
+  /** From `listIncrementKeys`, or the key of a set whose members order the call. */
   readonly incrementKeys: readonly string[];
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;
@@ -57,9 +58,12 @@ export function describeCall(
   }
   const target = isPinned ? 'pinned' : findTarget(traits, options);
   const readOnlyKeys = listReadOnlyKeys(name, args[0], options, keys);
-  const incrementKeys = listIncrementKeys(name, args[0], options);
+  const memberKeys = listMemberKeys(traits, keys[0] ?? '', args[1]);
+  const hasMembers = memberKeys.length > 0;
+  const incrementKeys = hasMembers ? keys : listIncrementKeys(name, args[0], options);
+  const allKeys = hasMembers ? keys.concat(memberKeys) : keys;
   const access = findPrefixAccess(traits) ?? getAccess(traits, options);
-  return { name, traits, target, bucket, keys, readOnlyKeys, incrementKeys, access, options };
+  return { name, traits, target, bucket, keys: allKeys, readOnlyKeys, incrementKeys, access, options };
 }
 
 function getAccess(

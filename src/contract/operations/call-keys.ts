@@ -84,6 +84,17 @@ export function listIncrementKeys(name: OperationName, argument: unknown, option
   );
 }
 
+/**
+ * Lists the members that a call adds to a set or removes, each as a key that starts with the key of the set. Calls
+ * with different members have the same results in any order.
+ * @param setKey from `listCallKeys`
+ */
+export function listMemberKeys({ effect }: OperationTraits, setKey: string, members: unknown): string[] {
+  if (effect !== 'addMembers' && effect !== 'removeMembers') return [];
+  const list: unknown[] = Array.isArray(members) ? members : [members];
+  return [...new Set(list.map((member) => `${setKey}\0${getItemKey(member)}`))];
+}
+
 const isUnboundedIncrement = (item: unknown): boolean =>
   isRecord(item) && item['incr'] !== undefined && (item['min'] ?? item['max']) === undefined;
 

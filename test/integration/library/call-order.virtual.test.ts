@@ -3,7 +3,9 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { connect } from '../../../src/client/connect.ts';
 import type { Database, Peer } from '../../../src/index.ts';
+import { eventuallyPasses } from '../../tools/eventually.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
+import { Proxy } from '../../tools/proxy.ts';
 import { call, callForValue, connect as connectSocket } from '../../tools/socket-client.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
@@ -124,4 +126,23 @@ describe.each(Object.entries(DATABASES))('%s', (_name, open) => {
       },
     );
   });
+});
+
+test('a client overlaps the changes of different members of a set, and orders all others', async () => {
+  const peer = await fixture.open('one', { buckets: { default: { policy: 'set' } } });
+  const proxy = fixture.track(await Proxy.to(peer.port));
+  const db = fixture.track(await connect(`127.0.0.1:${proxy.port}`));
+  proxy.hold('back');
+  const results = Promise.all([
+    db.sadd('cart', 'tea'),
+    db.sadd('cart', ['milk', 'sugar']),
+    db.srem('cart', 'tea'),
+    db.smembers('cart').toArray(),
+    db.sadd('cart', 'honey'),
+  ]);
+  await eventuallyPasses('the first two calls arrive before a reply', async () => {
+    expect(await peer.get('cart')).toEqual(['milk', 'sugar', 'tea']);
+  });
+  proxy.heal();
+  expect(await results).toEqual([1, 2, 1, ['milk', 'sugar'], 1]);
 });
