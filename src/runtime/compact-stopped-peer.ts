@@ -47,7 +47,7 @@ export async function compactStoppedPeer(config: Config): Promise<CompactionResu
       durability: 'fsync',
       pendingWrites: config.limits.pendingWrites,
       wallClock: Date.now,
-      onChange: ignore,
+      onChanges: ignore,
       onDelivery: ignore,
       onLog: ignore,
       // The failure also rejects the step that `compact` waits for.

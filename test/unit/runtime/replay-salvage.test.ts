@@ -29,7 +29,7 @@ async function startIncarnation(disk: StallableDisk) {
     durability: 'fsync',
     pendingWrites: 100,
     wallClock: Date.now,
-    onChange: ignore,
+    onChanges: ignore,
     onDelivery: ignore,
     onLog: ignore,
     onFailure(error) {

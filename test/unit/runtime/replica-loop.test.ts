@@ -29,7 +29,7 @@ async function start(pendingWrites: number, durability: Durability = 'fsync', on
     durability,
     pendingWrites,
     wallClock: Date.now,
-    onChange: ignore,
+    onChanges: ignore,
     onDelivery: ignore,
     onLog: ignore,
     onFailure,

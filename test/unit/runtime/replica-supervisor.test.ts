@@ -91,7 +91,7 @@ async function start(disk: FakeDisk) {
     server: http,
     wallClock: Date.now,
     opener: disk,
-    onChange: () => undefined,
+    onChanges: () => undefined,
     onDelivery: () => undefined,
     onLog: (event) => void logEvents.push(event),
     onLoss: (error) => void losses.push(error),
