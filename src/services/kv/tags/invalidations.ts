@@ -83,7 +83,7 @@ export class Invalidations {
   }
 
   /**
-   * Returns a function that adds a rule for the writes before now, once the caller has deleted those that
+   * Returns a function that adds a rule for the writes before now, once the caller deletes the last ones that
    * this peer has. The rule also deletes the ones that have arrived meanwhile.
    * @throws RumeurError `LIMIT_REACHED`
    */

@@ -48,21 +48,29 @@ export async function clearRange(
         withExpired: !dryRun,
       });
       const ops = page.rows.map(({ key }) => ({ key, value: null }));
-      if (dryRun) {
-        count += ops.length;
-      } else {
-        // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
-        // empty write waits until those deletes are flushed.
-        await writeInParts(ops, write);
-      }
       after = page.after;
-      await nextTurn();
+      const isLastPage = after === undefined;
+      if (dryRun) count += ops.length;
+      // Every holder applies the rule, so a call that is aborted earlier must not add it.
+      else await deletePage(ops, write, isLastPage ? addRule : undefined);
+      if (!isLastPage) await nextTurn();
     } while (after !== undefined && !signal?.aborted);
-    // Every holder applies the rule, so an aborted call must not add it.
-    const hasReachedEnd = after === undefined;
-    if (hasReachedEnd) await addRule?.();
   } catch (thrown) {
     throw addDeletedKeys(thrown, dryRun ? 0 : count);
   }
   return count;
+}
+
+/** The deletes and the rule share a flush. It settles only when both have. */
+async function deletePage(
+  ops: readonly WriteOp[],
+  write: (ops: readonly WriteOp[]) => Promise<WriteResult[]>,
+  addRule: (() => Promise<void>) | undefined,
+): Promise<void> {
+  // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
+  // empty write waits until those deletes are flushed.
+  const writes: Promise<unknown>[] = [writeInParts(ops, write)];
+  if (addRule) writes.push(addRule());
+  await Promise.allSettled(writes);
+  await Promise.all(writes);
 }
