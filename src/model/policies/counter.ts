@@ -1,5 +1,5 @@
 import type { WriterId } from '../base/ids.ts';
-import { type Cell, LARGE_CELL_ENTRIES } from '../cell.ts';
+import type { Cell } from '../cell.ts';
 import { type Entry, compareWrites } from '../entry.ts';
 import { hasValue, findLastExpiry } from '../ttl.ts';
 import { RumeurError } from '../base/errors.ts';
@@ -48,16 +48,15 @@ interface CounterState {
   readonly offsets: TotalsByWriter | undefined;
 }
 
-/** The store reuses large cells and their entries. These caches save a disk read for each past writer. */
+/** The store reuses the cells of hot counters, and their entries. These caches save a disk read for each writer. */
 const cachedWrites = new WeakMap<Entry, CounterTotal>();
-const cachedValues = new WeakMap<Cell, number>();
+const cachedSums = new WeakMap<Cell, bigint>();
 
 const readCachedTotal = (entry: Entry): CounterTotal =>
   getOrCreate(cachedWrites, entry, () => readTotal(entry));
 
 function readState(visible: Cell, cell: Cell): CounterState {
-  const read = visible.length > LARGE_CELL_ENTRIES ? readCachedTotal : readTotal;
-  const writes = visible.filter(hasValue).map((entry) => ({ entry, stored: read(entry) }));
+  const writes = visible.filter(hasValue).map((entry) => ({ entry, stored: readCachedTotal(entry) }));
   const deleted = readDeletedTotals(cell);
   const totals: TotalsByWriter = new Map();
   let offsets: TotalsByWriter | undefined;
@@ -85,7 +84,7 @@ function readSum(visible: Cell, cell: Cell, known?: CounterTotal): bigint {
     const { total, takenOver, offsets, originals } = known ?? readTotal(visible[0]);
     if (takenOver.length === 0 && !offsets && !originals) return BigInt(total);
   }
-  return exactSum(readState(visible, cell));
+  return getOrCreate(cachedSums, visible, () => exactSum(readState(visible, cell)));
 }
 
 function exactSum({ totals, offsets }: CounterState): bigint {
@@ -142,7 +141,7 @@ export const counter: Policy = {
   prepare(cell, op, writer, visible = cell) {
     if ('pins' in op) return preparePinnedCopy(cell, op.pins);
     if (!('increment' in op)) return remove(cell, asPut(op), writer);
-    const values = visible.filter(hasValue);
+    const values = visible.every(hasValue) ? visible : visible.filter(hasValue);
     return op.resets ? reset(cell, values, op, writer) : increment(cell, values, op, writer);
   },
   getRuleStamp: getOldestStamp,
@@ -157,8 +156,7 @@ export const counter: Policy = {
  * @param cell all stored entries of the key, if `visible` lacks its tombstones
  */
 export function counterValue(visible: Cell, cell = visible): number {
-  const sum = (): number => Number(readSum(visible, cell));
-  return visible.length > LARGE_CELL_ENTRIES ? getOrCreate(cachedValues, visible, sum) : sum();
+  return Number(readSum(visible, cell));
 }
 
 /** Returns the total in one write, including a restored value, or 0 if the value is malformed. */

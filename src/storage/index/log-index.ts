@@ -35,7 +35,7 @@ export interface IndexObserver {
 
 /** The heap bytes that the index uses per frame. Compaction reduces the total by merging frames. */
 export const FRAME_BYTES = 400;
-/** The index caches at least this many of the large cells that were read last. */
+/** The index caches at least this many of the cells with several writes that were read last. */
 const MIN_CACHED_CELLS = 32;
 
 /**
@@ -50,8 +50,8 @@ export class LogIndex implements StoreView {
   #bases: number[] = [];
   readonly #slots = new SlotTable();
   readonly #snapshots = new Set<IndexSnapshot>();
-  /** Large cells by their list of slots. Their entries keep their identity across writes. */
-  readonly #largeCells = new QuickLRU<readonly number[], Cell>({ maxSize: MIN_CACHED_CELLS });
+  /** Cells with several writes, by their list of slots. Their entries keep their identity across writes. */
+  readonly #cachedCells = new QuickLRU<readonly number[], Cell>({ maxSize: MIN_CACHED_CELLS });
   /** Set during replay. */
   observer: IndexObserver | undefined;
   #liveBytes = 0;
@@ -96,7 +96,7 @@ export class LogIndex implements StoreView {
   /** Frees the index of a closed store. Otherwise, reopening the store would need memory for two indexes. */
   clear(): void {
     this.#buckets.clear();
-    this.#largeCells.clear();
+    this.#cachedCells.clear();
     this.#frames = [];
     this.#bases = [];
   }
@@ -156,7 +156,7 @@ export class LogIndex implements StoreView {
       this.#markSuperseded(bucket, key, former);
     } else {
       for (const formerSlot of former) this.#markSuperseded(bucket, key, formerSlot);
-      this.#largeCells.delete(former);
+      this.#cachedCells.delete(former);
     }
     bucket.slots.set(key, slot);
   }
@@ -239,10 +239,10 @@ export class LogIndex implements StoreView {
   }
 
   #updateCachedCell(former: readonly number[], slots: readonly number[], update: (cell: Cell) => Cell): void {
-    const cell = this.#largeCells.peek(former);
+    const cell = this.#cachedCells.peek(former);
     if (!cell) return;
-    this.#largeCells.delete(former);
-    this.#largeCells.set(slots, update(cell));
+    this.#cachedCells.delete(former);
+    this.#cachedCells.set(slots, update(cell));
   }
 
   #markSuperseded(bucket: BucketIndex, key: string, slot: number): void {
@@ -457,7 +457,7 @@ export class LogIndex implements StoreView {
   #cell(key: string, slots: Slots): Cell {
     if (typeof slots === 'number') return [this.#getEntry(key, slots)];
     const build = (): Cell => slots.map((slot) => this.#getEntry(key, slot)).sort(compareEntries);
-    return slots.length > LARGE_CELL_ENTRIES ? getOrCreate(this.#largeCells, slots, build) : build();
+    return getOrCreate(this.#cachedCells, slots, build);
   }
 
   #getEntry(key: string, slot: number): Entry {
