@@ -39,6 +39,34 @@ export function keepLaterTime(row: SessionRow, known: SessionRow | undefined, no
   return { ...row, time: known.time };
 }
 
+interface TimedDot extends Dot {
+  readonly time: number;
+}
+
+/** The newest recent version of each writer. Its row includes the earlier ones, so a long list needs few rows. */
+class NewestVersions {
+  readonly #now: number;
+  readonly #byWriter = new Map<WriterId, TimedDot>();
+
+  constructor(now: number) {
+    this.#now = now;
+  }
+
+  add({ writerId, seq }: Dot, time: number): void {
+    if (!isRecent(time, this.#now)) return;
+    const known = this.#byWriter.get(writerId) ?? { seq, time };
+    this.#byWriter.set(writerId, {
+      writerId,
+      seq: Math.max(seq, known.seq),
+      time: Math.max(time, known.time),
+    });
+  }
+
+  values(): Iterable<TimedDot> {
+    return this.#byWriter.values();
+  }
+}
+
 /** Collects the rows of one call in one stored bucket. It ignores the writes that are not recent. */
 export class CallRows {
   readonly #engine: Engine;
@@ -69,18 +97,22 @@ export class CallRows {
   ): void {
     const [subject] = args;
     const items = (Array.isArray(subject) ? subject : [subject]) as (string | { readonly key: string })[];
+    const writes = new NewestVersions(this.#now);
+    const reads = new NewestVersions(this.#now);
     for (const [i, item] of items.entries()) {
       const own = written[i];
-      if (own) this.#addVersion(own, this.#now, true);
+      if (own) writes.add(own, this.#now);
       // A blind write does not depend on the stored entries. An increment, for example, does.
       const isBlindWrite = own !== undefined && operation.resource !== 'content';
       if (isBlindWrite) continue;
       for (const entry of readCell(typeof item === 'string' ? item : item.key)) {
         // A later call may have replaced this call's entry. The session depends only on its own write.
-        if (entry.writerId !== own?.writerId) this.#addVersion(entry, stampMillis(entry.stamp), false);
+        if (entry.writerId !== own?.writerId) reads.add(entry, stampMillis(entry.stamp));
         if (withCauses && entry.meta?.causes) this.addCauses(entry.meta.causes);
       }
     }
+    for (const version of writes.values()) this.#addVersion(version, true);
+    for (const version of reads.values()) this.#addVersion(version, false);
   }
 
   /**
@@ -109,7 +141,7 @@ export class CallRows {
   }
 
   /** Includes the writer's earlier writes that this peer has, so that a row has one interval instead of many. */
-  #addVersion({ writerId, seq }: Dot, time: number, isWrite: boolean): void {
+  #addVersion({ writerId, seq, time }: TimedDot, isWrite: boolean): void {
     const earlier = atMost(this.#bucket.vector.get(writerId), seq);
     this.#add(writerId, add(earlier, seq, seq), time, isWrite);
   }
