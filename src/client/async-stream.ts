@@ -4,6 +4,11 @@ import type { MaybePromise } from '../plumbing/async/maybe-promise.ts';
 import { toRumeurError } from '../model/base/errors.ts';
 import { getAbortSignal, unlessAborted, whenAborted } from '../plumbing/async/abort.ts';
 
+export interface BufferingIterator<T> extends AsyncIterator<T, unknown> {
+  /** Removes and returns the items that `next` would return without a wait. */
+  takeBuffered?(): readonly T[];
+}
+
 /**
  * Wraps an iterator as an `AsyncStream`.
  * @param open is called immediately; if it throws, the first read rejects
@@ -11,12 +16,12 @@ import { getAbortSignal, unlessAborted, whenAborted } from '../plumbing/async/ab
  * @param toItem converts each item; if it fails, the stream ends with that error
  */
 export function createAsyncStream<S, T>(
-  open: () => AsyncIterator<S, unknown>,
+  open: () => BufferingIterator<S>,
   options: unknown,
   toItem: (item: S) => MaybePromise<T>,
 ): AsyncStream<T> {
   let signal: AbortSignal | undefined;
-  let source: AsyncIterator<S, unknown>;
+  let source: BufferingIterator<S>;
   try {
     signal = getAbortSignal(options);
     source = open();
@@ -45,7 +50,13 @@ export function createAsyncStream<S, T>(
     },
     async toArray() {
       const all: T[] = [];
-      for await (const item of stream) all.push(item);
+      for await (const first of stream) {
+        all.push(first);
+        for (const buffered of source.takeBuffered?.() ?? []) {
+          const item = toItem(buffered);
+          all.push(item instanceof Promise ? await item : item);
+        }
+      }
       return all;
     },
     return: end,

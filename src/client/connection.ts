@@ -25,7 +25,7 @@ import {
   type ReplyPacket,
   splitValues,
 } from '../contract/pipelining.ts';
-import { toValueBytes, toValueText } from '../model/base/stored-value.ts';
+import { toValueBytes } from '../model/base/stored-value.ts';
 import { RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { type Hints, parseErrorBody, toConnectError, createNoResponseError } from './connection-errors.ts';
 import { checkRequestSize } from './request-checks.ts';
@@ -145,7 +145,7 @@ export class Connection {
     const values = packet.values ? splitValues(packet.values) : [];
     for (const [i, [id, reply]] of packet.replies.entries()) {
       const value = values[i];
-      this.#pending[id]?.(value ? { ...(reply as object), value: toValueText(value) } : reply);
+      this.#pending[id]?.(value ? { ...(reply as object), value } : reply);
     }
   }
 
@@ -354,7 +354,9 @@ function serializeCall(
 
 /** Returns the value of a `set` as bytes, unless it is short. */
 function toAttachedValue(event: EventName, [, value]: readonly unknown[]): Uint8Array | undefined {
-  if (event !== 'set' || typeof value !== 'string') return undefined;
+  if (event !== 'set') return undefined;
+  if (value instanceof Uint8Array) return value;
+  if (typeof value !== 'string') return undefined;
   return value.length < MIN_ATTACHED_LENGTH ? undefined : toValueBytes(value);
 }
 

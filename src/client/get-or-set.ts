@@ -10,6 +10,7 @@ import type { GetOrSetOptions, Loader } from '../contract/types/options.ts';
 import { invalidArgument, type RumeurError } from '../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
 import { hashText } from '../model/base/session-token.ts';
+import { toValueText } from '../model/base/stored-value.ts';
 import { selectRows } from './sessions/select-rows.ts';
 import { restateError } from './restate-error.ts';
 import { CallGuard } from './call-guard.ts';
@@ -32,7 +33,7 @@ const GET_OR_SET = {
   options: ['bucket', 'ttlMs', 'tags', 'lockBucket'],
 };
 
-const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
+const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? toValueText(value) : undefined);
 const toFirstText = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => rows[0]?.value;
 
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */

@@ -12,18 +12,27 @@ import type {
   FeedItem,
   FeedOptions,
   KeyChange,
+  KeyValue,
   PeerChange,
   ReadOptions,
   ScanOptions,
 } from '../contract/types/options.ts';
-import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.ts';
+import {
+  decodeValue,
+  encodeStoredValue,
+  encodeValue,
+  checkItem,
+  parseList,
+} from '../contract/key-value-validation.ts';
+import type { Mutable } from '../contract/shared-arguments.ts';
 import type { BucketSchema } from '../contract/value-codec.ts';
 import { createAsyncStream } from './async-stream.ts';
 import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.ts';
 import { type CallGuard, type CallOptions, copyItem } from './call-guard.ts';
 import { createGetOrSet } from './get-or-set.ts';
 import { discardLoads } from './running-loads.ts';
-import { readRows } from './pagination.ts';
+import { readPagesUpTo } from './pagination.ts';
+import { RowIterator } from './row-iterator.ts';
 import type {
   ArgsOf,
   ItemOf,
@@ -33,6 +42,7 @@ import type {
   SiblingsReplyOf,
   ValueOf,
 } from '../contract/operations/operation-map.ts';
+import { BINARY_MARK, type StoredValue, toValueText, unmarkBinary } from '../model/base/stored-value.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import type { ViewOptions } from '../contract/types/view.ts';
 import { View } from './live-view.ts';
@@ -67,11 +77,12 @@ const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
 function decode<T>(
   schema: BucketSchema | undefined,
   key: unknown,
-  text: string,
+  stored: StoredValue,
   parse = decodeValue,
 ): MaybePromise<T> {
-  if (schema?.['~stored']) return text as T;
-  const value = parse(text);
+  if (schema?.['~stored']) return toValueText(stored) as T;
+  const isBinary = typeof stored !== 'string' && stored[0] === BINARY_MARK;
+  const value = isBinary ? unmarkBinary(stored) : parse(toValueText(stored));
   return (schema ? applySchema(schema, key, value, READ_HINT) : value) as MaybePromise<T>;
 }
 
@@ -87,6 +98,18 @@ function decodeRow(schema: BucketSchema | undefined, row: Row, key = row.key): M
 
 type ListedRow<N extends ListingName> = ValueOf<N, 'stored'>[number];
 
+/** The name of the writer (`by`) is not part of a `KeyValue`. */
+function decodeEntry<T>(
+  schema: BucketSchema | undefined,
+  { by: _by, ...row }: ListedRow<'entries'>,
+): MaybePromise<KeyValue<T>> {
+  const entry: Mutable<KeyValue<unknown>> = row;
+  return andThen(decode(schema, row.key, row.value), (value) => {
+    entry.value = value;
+    return entry as KeyValue<T>;
+  });
+}
+
 export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyReader {
   const list = <N extends ListingName, T>(
     name: N,
@@ -96,7 +119,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
   ) => {
     const request = (page: OptionsOf<ListingName>) =>
       guard.call<ListingName, Reply<ListedRow<N>[]>>(name, args, options, (reply) => reply, page);
-    const open = () => readRows(request, options?.limit);
+    const open = () => new RowIterator(readPagesUpTo(request, options?.limit));
     return createAsyncStream(open, options, toItem);
   };
   return {
@@ -121,10 +144,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
     scard: (key, options) => guard.call('scard', [key], options, getCount),
     count: (range) => guard.call('count', [], range, getCount),
     keys: (range) => list('keys', [], range, (key) => key),
-    entries: <T>(range?: ScanOptions) =>
-      // The name of the writer (`by`) is not part of a `KeyValue`.
-      // eslint-disable-next-line @typescript-eslint/no-unused-vars
-      list('entries', [], range, ({ by: _, ...row }) => decodeRow<T, typeof row>(schema, row)),
+    entries: <T>(range?: ScanOptions) => list('entries', [], range, (row) => decodeEntry<T>(schema, row)),
   };
 }
 
@@ -180,6 +200,8 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
     if (!userSchema) return [key, serialize(value)];
     return andThen(encodeWithSchema(userSchema, key, value, serialize), (text): EncodedPair => [key, text]);
   };
+  const encodeSet = (key: string, value: unknown): MaybePromise<ArgsOf<'set'>> =>
+    schema ? encode(key, value) : [key, encodeStoredValue(value, guard.invoker.limits)];
   // These two encoders pass malformed items through unchanged, and the operation rejects them.
   const encodePair = (pair: Pair, i: number): MaybePromise<Pair> => {
     if (!isPair(pair)) return pair;
@@ -208,7 +230,7 @@ function createWriter(guard: CallGuard, schema: BucketSchema | undefined): Write
   };
   return {
     getOrSet: createGetOrSet(guard, encode, (key, text) => decode(schema, key, text)),
-    set: (key, value, options) => guard.call('set', () => encode(key, value), options),
+    set: (key, value, options) => guard.call('set', () => encodeSet(key, value), options),
     patch: createPatch(guard, userSchema),
     setMany: (rows, options) =>
       guard.call('setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),

@@ -20,14 +20,14 @@ export async function* readPages<T>(
 }
 
 /**
- * Yields up to `limit` rows.
+ * Yields pages with up to `limit` rows in all.
  * @param request requests one page. It must add the given paging options to the options that the user passed.
  * @throws `ARGUMENT_INVALID` for a limit that is not a positive integer
  */
-export async function* readRows<T>(
+export async function* readPagesUpTo<T>(
   request: (page: { readonly limit: number; readonly after?: string }) => Promise<Reply<readonly T[]>>,
   limit: unknown = Infinity,
-): AsyncGenerator<T> {
+): AsyncGenerator<readonly T[]> {
   const isWhole = Number.isInteger(limit) || limit === Infinity;
   if (typeof limit !== 'number' || limit < 1 || !isWhole) {
     const found = typeof limit === 'number' ? limit : describeType(limit);
@@ -39,10 +39,8 @@ export async function* readRows<T>(
     return request(after === undefined ? page : { ...page, after });
   });
   for await (const rows of pages) {
-    for (const row of rows) {
-      yield row;
-      remaining--;
-      if (remaining <= 0) return;
-    }
+    yield rows.slice(0, remaining);
+    remaining -= rows.length;
+    if (remaining <= 0) return;
   }
 }

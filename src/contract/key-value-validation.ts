@@ -2,6 +2,7 @@ import { invalidArgument, RumeurError, toRumeurError } from '../model/base/error
 import { MAX_KEY_BYTES } from '../model/base/ids.ts';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.ts';
 import { MAX_LIST } from './limits.ts';
+import { MIN_ATTACHED_LENGTH } from './pipelining.ts';
 import { parseExactly, stringifyExactly } from './long-integer.ts';
 import {
   isBinaryText,
@@ -9,6 +10,8 @@ import {
   bytesToJson,
   isByteArray,
   getByteCapacity,
+  markBinary,
+  type StoredValue,
 } from '../model/base/stored-value.ts';
 import { checkJson, invalidValue, valueTooDeep, valueTooLarge, type ValueLimits } from './json-validation.ts';
 import { describeType } from '../plumbing/describe-type.ts';
@@ -131,6 +134,13 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
     // The value's own `toJSON` or one of its getters threw, or the stack overflowed.
     throw invalidValue(`the value cannot be read: ${String(cause)}`, { cause });
   }
+}
+
+/** Like `encodeValue`, but a large binary value stays binary. */
+export function encodeStoredValue(value: unknown, limits: ValueLimits): StoredValue {
+  if (!isByteArray(value) || value.length < MIN_ATTACHED_LENGTH) return encodeValue(value, limits);
+  checkBinarySize(value.length, limits);
+  return markBinary(value);
 }
 
 function encodeBytes(bytes: Uint8Array, limits: ValueLimits): string {

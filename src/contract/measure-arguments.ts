@@ -4,9 +4,10 @@
  */
 export const MAX_INPUT_DEPTH = 4;
 
-/** Adds up the lengths of the strings in the arguments of a call. */
+/** Adds up the lengths of the strings and binary values in the arguments of a call. */
 export function measureArguments(input: unknown, depth = 0): number {
   if (typeof input === 'string') return input.length;
+  if (ArrayBuffer.isView(input)) return input.byteLength;
   if (typeof input !== 'object' || input === null || depth === MAX_INPUT_DEPTH) return 0;
   let bytes = 0;
   for (const item of Array.isArray(input) ? input : Object.values(input)) {

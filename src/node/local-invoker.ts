@@ -10,6 +10,7 @@ import { StreamBuffer } from '../plumbing/async/stream-buffer.ts';
 import { toFeedItems, type TopicMessage } from '../contract/types/watch-and-topic-events.ts';
 import { createLocalRouter } from '../services/placement/local-router.ts';
 import type { FullCaller, Dispatcher } from '../services/dispatcher.ts';
+import { MAX_CACHED_VALUE_BYTES } from '../services/kv/reads/value-cache.ts';
 import type { Services } from '../services/services.ts';
 import { openFeed, type StreamScope } from '../services/watch/routed-streams.ts';
 import { RoutedWatch } from '../services/watch/routed-watch.ts';
@@ -53,6 +54,7 @@ export function createLocalInvoker(
     codec,
     usage: defaultCaller.services.diagnostics.clients.embedded,
     maxPageBytes: MAX_LOCAL_PAGE_BYTES,
+    minValueBytes: MAX_CACHED_VALUE_BYTES + 1,
     getOwner: () => services.ephemeral.embeddedOwner,
   };
   // The facade repeats a lock request, and needs the error of an attempt to say why the request waits.

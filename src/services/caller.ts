@@ -168,8 +168,8 @@ export interface Caller<S extends ServiceName = never> extends ParseContext, Wai
   readonly order?: CallSequencer | undefined;
   /** Cancels the call. Only calls to the embedded library have a signal. */
   readonly signal?: AbortSignal | undefined;
-  /** Whether the reply of `get` may hold a large value as its stored bytes. */
-  readonly attachesValues?: boolean;
+  /** If set, the reply of `get` may hold a value of at least this size as its stored bytes. */
+  readonly minValueBytes?: number | undefined;
   /** The maximum size of a page of entries, in bytes. Defaults to `MAX_PAGE_BYTES`. */
   readonly maxPageBytes?: number;
   /**

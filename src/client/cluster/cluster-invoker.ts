@@ -123,7 +123,8 @@ export class ClusterInvoker implements Invoker {
     options: unknown = {},
     { signal, session, isPinned }: CallContext = {},
   ): Promise<ReplyOf<N, 'stored'>> {
-    checkInput([...args, options]);
+    // The value of a `set` is already encoded, and may be binary.
+    checkInput(name === 'set' ? [args[0], options] : [...args, options]);
     const route = describeCall(name, args, options, isPinned);
     const { subject, isWrite } = route.traits;
     const isMessage = subject === 'message';

@@ -26,6 +26,7 @@ import type {
   RetainResult,
   SetResult,
 } from '../types/options.ts';
+import type { StoredValue } from '../../model/base/stored-value.ts';
 import type { PeerReport } from '../types/peer-report.ts';
 import type { RestoreCheck, RestoreEntry, RestoreResult } from '../types/restore.ts';
 import type { TransactionItem, TransactionResult } from '../types/transactions.ts';
@@ -93,7 +94,7 @@ type CounterCall = Call<
 
 interface OperationMap<E extends Encoding = 'json'> {
   // Keys
-  get: Lookup<NoOptions, EncodedValue<E>, EncodedValue<E>[]>;
+  get: Lookup<NoOptions, E extends 'stored' ? StoredValue : EncodedValue<E>, EncodedValue<E>[]>;
   entry: Lookup<
     Shared<'since' | 'prefix' | 'purpose'>,
     KeyValue<EncodedValue<E>>,

@@ -1,3 +1,4 @@
+import type { StoredValue } from '../../model/base/stored-value.ts';
 import type { IndexRange } from '../../model/base/key-range.ts';
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { KeyValue, MutationResult } from './options.ts';
@@ -72,10 +73,10 @@ export interface ScanRange extends CountRange {
 /** The read operations on keys. */
 export interface Reads {
   /**
-   * Returns the JSON text of a key's value (see `Row`), or `undefined` if it has none.
+   * Returns the stored value of a key, or `undefined` if it has none.
    * @throws `TOO_LARGE`, `OVERLOADED`, both for sets only
    */
-  read(bucket: string, key: string): MaybePromise<string | undefined>;
+  read(bucket: string, key: string): MaybePromise<StoredValue | undefined>;
   /** Like `read`, with the version and timestamp of the write. */
   entry(bucket: string, key: string): MaybePromise<Row | undefined>;
   /** Reads several keys atomically, so the result shows all of a transaction or none of it. */

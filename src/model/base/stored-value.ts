@@ -80,11 +80,21 @@ export function toValueText(value: StoredValue): string {
 export function toValueBytes(value: StoredValue): Uint8Array {
   if (typeof value !== 'string') return value;
   if (!isBinaryText(value)) return HAS_BUFFER ? Buffer.from(value) : new TextEncoder().encode(value);
-  const content = bytesFromJson(value);
+  return markBinary(bytesFromJson(value));
+}
+
+/** Returns a copy of a binary value in its stored form. */
+export function markBinary(content: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + content.length);
   bytes[0] = BINARY_MARK;
   bytes.set(content, 1);
   return bytes;
+}
+
+/** The inverse of `markBinary`. It returns a copy, which is a `Buffer` in Node.js. */
+export function unmarkBinary(stored: Uint8Array): Uint8Array {
+  const content = new Uint8Array(stored.subarray(1));
+  return HAS_BUFFER ? asBuffer(content) : content;
 }
 
 /** Returns the size of a value in a frame. */

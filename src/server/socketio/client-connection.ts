@@ -29,7 +29,7 @@ import {
   parseHeader,
 } from './parse-call.ts';
 import { ReplyQueue } from './reply-queue.ts';
-import { CALLS_EVENT } from '../../contract/pipelining.ts';
+import { CALLS_EVENT, MIN_ATTACHED_LENGTH } from '../../contract/pipelining.ts';
 import {
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
@@ -77,7 +77,7 @@ const IGNORE_REPLY: Ack = () => undefined;
  */
 export class ClientConnection implements FullCaller {
   readonly codec: ValueCodec;
-  readonly attachesValues: boolean;
+  readonly minValueBytes: number | undefined;
   readonly services: Services;
   readonly router: FullCaller['router'];
   readonly limits: EventLimits;
@@ -117,7 +117,7 @@ export class ClientConnection implements FullCaller {
     this.#refresher = refresher;
     const isLibrary = isLibraryClient(socket);
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
-    this.attachesValues = isLibrary;
+    this.minValueBytes = isLibrary ? MIN_ATTACHED_LENGTH : undefined;
     this.isLibrary = isLibrary;
     const groups = auth.subjectGrants ? [shared.subjectOutboxes, shared.outboxes] : [shared.outboxes];
     const outbox = new Outbox(socket.conn, groups);

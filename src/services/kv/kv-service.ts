@@ -118,17 +118,16 @@ export class KvService implements Reads, EngineListener {
     return this.#engine.inspector.describeBucket(bucket, this.#ephemeral.countExpiring(bucket.name));
   }
 
-  read(name: string, key: string, budget?: ReadBudget): MaybePromise<string | undefined> {
+  /** @param minBytes a value of at least this size may be returned as its bytes */
+  read(
+    name: string,
+    key: string,
+    budget?: ReadBudget,
+    minBytes?: number,
+  ): MaybePromise<StoredValue | undefined> {
     const bucket = this.#engine.bucket(name);
-    if (!budget && this.#isReadableNow(bucket)) return this.#reads.reader.read(bucket, key);
-    return this.#readKey(bucket, key, budget, () => this.#reads.reader.read(bucket, key));
-  }
-
-  /** Like `read`, but may return a large value as its bytes. */
-  readStored(name: string, key: string, budget?: ReadBudget): MaybePromise<StoredValue | undefined> {
-    const bucket = this.#engine.bucket(name);
-    if (!budget && this.#isReadableNow(bucket)) return this.#reads.reader.readStored(bucket, key);
-    return this.#readKey(bucket, key, budget, () => this.#reads.reader.readStored(bucket, key));
+    if (!budget && this.#isReadableNow(bucket)) return this.#reads.reader.read(bucket, key, minBytes);
+    return this.#readKey(bucket, key, budget, () => this.#reads.reader.read(bucket, key, minBytes));
   }
 
   /** Decodes the result of `read` for a caller in this process. */
@@ -424,7 +423,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /**
-   * Call this before clearing a range, and call the result afterwards. It deletes the earlier writes that have not
+   * Call this before clearing a range, and call the result with its last deletes. It deletes the earlier writes that have not
    * arrived yet. Returns `undefined` if the policy has no such writes, or no deletes.
    */
   prepareClearRule(name: string, range: RuleFilter): (() => Promise<void>) | undefined {

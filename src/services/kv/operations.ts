@@ -1,11 +1,13 @@
 import * as z from 'zod';
 import { invalidArgument } from '../../model/base/errors.ts';
+import type { WriterId } from '../../model/base/ids.ts';
 import { parseDotWriterId } from '../../model/vector/dot.ts';
 import {
   AMOUNT,
   CHANGES,
   checkSetMember,
   KEY,
+  type Mutable,
   SET_MEMBERS,
   PAIRS,
   parseWriteOptions,
@@ -408,7 +410,7 @@ function readValue(caller: ReadingCaller, key: string, options: Options): GetRep
   const { kv } = caller.services;
   const bucket = getBucket(options);
   const budget = findBudget(caller);
-  const stored = caller.attachesValues ? kv.readStored(bucket, key, budget) : kv.read(bucket, key, budget);
+  const stored = kv.read(bucket, key, budget, caller.minValueBytes);
   if (stored instanceof Promise) return stored.then(toValueReply.bind(undefined, caller, options));
   return toValueReply(caller, options, stored);
 }
@@ -468,14 +470,16 @@ function createEntryFormat(
   options: Options,
 ): RowFormat<EntriesRow<'json'>> {
   // Cache the writers' names, because a scan returns many rows from only a few writers.
-  const writers = new Map<string, (timestamp: string) => string | undefined>();
-  const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
-    const writerId = parseDotWriterId(rest.version);
-    const nameAuthor = writers.getOrInsertComputed(writerId, () =>
-      services.diagnostics.createAuthorNamer(writerId),
-    );
-    const valueFields = rest.omitted === undefined ? codec.decodeListed(value, options) : undefined;
-    return { key, ...valueFields, ...rest, by: nameAuthor(rest.timestamp) };
+  const writers = new Map<WriterId, (timestamp: string) => string | undefined>();
+  const createNamer = (writerId: WriterId) => services.diagnostics.createAuthorNamer(writerId);
+  // A scan builds new rows. Changing them is several times faster than a copy.
+  const format = (row: Row): EntriesRow<'json'> => {
+    const nameAuthor = writers.getOrInsertComputed(parseDotWriterId(row.version), createNamer);
+    const valueFields = row.omitted === undefined ? codec.decodeListed(row.value, options) : {};
+    const listed: Mutable<EntriesRow<'json'>> = Object.assign(row, valueFields);
+    if (!('value' in valueFields)) delete listed.value;
+    listed.by = nameAuthor(row.timestamp);
+    return listed;
   };
   return { keysOnly: false, format };
 }

@@ -23,6 +23,8 @@ const VALUES = {
   page: '<li class="item">é</li>\n'.repeat(100),
   small: 'é',
   binary: BINARY,
+  uncachedBinary: new Uint8Array(randomBytes(70_000)),
+  uncachedText: 'é'.repeat(40_000),
   ascii: new Uint8Array(2000).fill('a'.charCodeAt(0)),
   empty: new Uint8Array(),
 };
@@ -53,6 +55,20 @@ test.each(['lww', 'siblings', 'leader'] as const)(
     expect(await response.json()).toMatchObject({ value: VALUES.rows });
   },
 );
+
+test('a large binary value shares no memory with its writer or its readers', async () => {
+  const peer = await fixture.openWith({ storage: 'memory' });
+  for (const db of [peer, fixture.track(await connect(peer.url))]) {
+    const bytes = new Uint8Array(100_000).fill(1);
+    const written = db.set('image', bytes);
+    bytes.fill(2);
+    await written;
+    (await db.get<Uint8Array>('image'))?.fill(3);
+    const read = await db.get<Uint8Array>('image');
+    expect(new Set(read)).toEqual(new Set([1]));
+    expect(read?.buffer.byteLength).toBe(bytes.length);
+  }
+});
 
 test('a binary value takes its own size on the wire and on disk', async () => {
   const peer = await openPeer();

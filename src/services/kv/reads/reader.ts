@@ -1,7 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.ts';
-import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.ts';
 import type { StoredValue } from '../../../model/base/stored-value.ts';
 import { FrameEntry } from '../../../protocol/frame/frame.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
@@ -143,21 +142,16 @@ export class Reader {
     return [...cells].flat();
   }
 
-  read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
+  /** @param minBytes a value of at least this size may be returned as its bytes */
+  read(bucket: BucketState, key: string, minBytes = Infinity): MaybePromise<StoredValue | undefined> {
     if (bucket.policy.storesSetMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
-    return this.#readValue(bucket, key);
-  }
-
-  /** Like `read`, but may return a large value as its bytes. */
-  readStored(bucket: BucketState, key: string): MaybePromise<StoredValue | undefined> {
-    const position = bucket.policy.storesSetMembers ? undefined : this.#findCachePosition(bucket, key);
-    if (position === undefined) return this.read(bucket, key);
+    const position = this.#findCachePosition(bucket, key);
     const cached = this.#readCache(position);
     if (cached !== undefined) return cached;
     const cell = this.cell(bucket, key);
-    const entry = filterVisible(bucket.policy.resolve(cell), this.#now).at(-1);
-    const isLarge = entry instanceof FrameEntry && entry.valueBytes >= MIN_ATTACHED_LENGTH;
-    if (!isLarge) return this.#readAndCache(bucket, key, position, cell)?.value;
+    const isLarge = position !== undefined && measureValue(cell[0] as Entry) >= minBytes;
+    const entry = isLarge ? filterVisible(bucket.policy.resolve(cell), this.#now)[0] : undefined;
+    if (!(entry instanceof FrameEntry)) return this.#readAndCache(bucket, key, position, cell)?.value;
     // The system's page cache returns these bytes almost as fast as the value cache would.
     this.#budget?.spend(entry.valueBytes);
     return entry.readBytes();

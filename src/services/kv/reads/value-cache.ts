@@ -18,7 +18,7 @@ const BYTES_PER_ROW = 128;
 const INITIAL_BYTES = 2 ** 18;
 const GROWTH_FACTOR = 4;
 /** A larger value would evict many others, and decoding it costs much more than its system call. */
-const MAX_CACHED_VALUE_BYTES = 2 ** 16;
+export const MAX_CACHED_VALUE_BYTES = 2 ** 16;
 /** Parsed values may use this share of the cache, and this share of the heap. */
 const PARSED_CACHE_SHARE = 0.5;
 const PARSED_HEAP_SHARE = 0.01;
