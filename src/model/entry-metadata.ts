@@ -1,3 +1,4 @@
+import { getOrCreate } from './base/collections.ts';
 import type { WriterId } from './base/ids.ts';
 
 /** Identifies one write (a value or a delete). `stamp` is its timestamp, as 16 hex digits. */
@@ -88,11 +89,8 @@ export const withWrittenAt = (
   writtenAt: number | undefined,
 ): EntryMeta | undefined => (writtenAt === undefined ? meta : { ...meta, writtenAt });
 
-/** Consecutive writes often share one metadata object, so the last result is cached. */
-let last: { readonly meta: EntryMeta; readonly text: string } | undefined;
+/** A write needs its text for its size, its checksum and its frame. */
+const cachedTexts = new WeakMap<EntryMeta, string>();
 
 /** Returns the JSON text that is stored and checksummed for the metadata. */
-export function formatMeta(meta: EntryMeta): string {
-  if (last?.meta !== meta) last = { meta, text: JSON.stringify(meta) };
-  return last.text;
-}
+export const formatMeta = (meta: EntryMeta): string => getOrCreate(cachedTexts, meta, JSON.stringify);

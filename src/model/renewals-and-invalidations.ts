@@ -1,3 +1,4 @@
+import { getOrCreate } from './base/collections.ts';
 import { type Cell, EMPTY_CELL } from './cell.ts';
 import { isTombstoneChecksum } from './entry-checksum.ts';
 import type { Dot } from './vector/dot.ts';
@@ -30,11 +31,14 @@ export const fromVersionRef = ([stamp, writerId, seq]: VersionRef): Version => (
   seq,
 });
 
+/** Each comparison of an amendment needs its version, and parsing the timestamp is slow. */
+const parsedVersions = new WeakMap<VersionRef, Version>();
+
 /** For a renewal or invalidation, returns the version that it modifies. Otherwise returns the entry. */
 export function getVersion(entry: Entry): Version {
   const amends = entry.meta?.amends;
   if (amends === undefined) return entry;
-  const version = fromVersionRef(amends);
+  const version = getOrCreate(parsedVersions, amends, fromVersionRef);
   // Ignore `amends` if it refers to a version that is newer than the entry itself. Such a reference is
   // damaged, and would let the entry win against later writes.
   return compareWrites(version, entry) < 0 ? version : entry;
