@@ -58,7 +58,7 @@ export function pack<T>(field: Field<T>, value: T, ...before: readonly unknown[]
  * arrays. Depth and length are checked before any allocation, because a five-byte header can declare an array
  * of four billion elements.
  */
-class Unpacker {
+export class Unpacker {
   readonly #bytes: Buffer;
   #at = 0;
   /** How many more list elements the message may contain. */
@@ -67,6 +67,19 @@ class Unpacker {
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
     this.#budget = Math.min(bytes.length, MAX_ELEMENTS);
+  }
+
+  get offset(): number {
+    return this.#at;
+  }
+
+  /** Reads only the header of a list, and returns its length. */
+  enterList(): number {
+    const tag = this.#bytes[this.#skip(1)] as number;
+    if (tag === TAG.array16) return this.#readUint(UINT16_BYTES);
+    if (tag === TAG.array32) return this.#readUint(UINT32_BYTES);
+    if (tag >= TAG.fixarray && tag <= TAG.lastFixarray) return tag - TAG.fixarray;
+    throw new MalformedMessage('expected a list');
   }
 
   get isAtEnd(): boolean {

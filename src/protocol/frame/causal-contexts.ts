@@ -1,17 +1,20 @@
+import type { Buffer } from 'node:buffer';
 import type { WriterId } from '../../model/base/ids.ts';
 import { isContextTooLarge } from '../../model/policies/causal-merge.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import {
   checked,
   type Field,
+  FieldReader,
   listOf,
   orNull,
   vectorField,
   withWriterIds,
   MalformedMessage,
 } from '../codec/fields.ts';
-import { pack, unpackList } from '../codec/msgpack.ts';
+import { pack, Unpacker, unpackList } from '../codec/msgpack.ts';
 import { MAX_OPERATIONS } from '../limits.ts';
+import type { Span } from './section-table.ts';
 
 const NONE = new Uint8Array(0);
 
@@ -49,3 +52,23 @@ export const unpackContexts = (writerId: WriterId, bytes: Uint8Array): (VersionV
   contextList(writerId)
     .read(unpackList(bytes))
     .map((context) => context ?? undefined);
+
+/** Returns the undecoded table of writer ids of a valid section, and the position of each context. */
+export function splitContexts(section: Buffer): { otherWriterIds: unknown; spans: (Span | undefined)[] } {
+  const unpacker = new Unpacker(section);
+  unpacker.enterList();
+  const otherWriterIds = unpacker.next(0);
+  const spans = Array.from({ length: unpacker.enterList() }, () => {
+    const start = unpacker.offset;
+    const hasContext = unpacker.next(0) !== null;
+    return hasContext ? { start, length: unpacker.offset - start } : undefined;
+  });
+  return { otherWriterIds, spans };
+}
+
+/** Decodes one context that `splitContexts` has located. */
+export function unpackContext(writerId: WriterId, otherWriterIds: unknown, bytes: Buffer): VersionVector {
+  const element = new Unpacker(bytes).next(0);
+  const [context] = contextList(writerId).read(new FieldReader([otherWriterIds, [element]]));
+  return context as VersionVector;
+}

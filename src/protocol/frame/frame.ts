@@ -12,6 +12,8 @@ import type { VersionVector } from '../../model/vector/version-vector.ts';
 import { MAX_OPERATIONS } from '../limits.ts';
 import { type BatchRun, findBatch, readBatchTable } from './batch-table.ts';
 import { unpackContexts } from './causal-contexts.ts';
+import { checkSeqs } from './check-seqs.ts';
+import { ContextTable } from './context-table.ts';
 import { encodeFrame, findExtras, type FrameColumns, type PackedValues, packValues } from './encode.ts';
 import { packBytes } from './pack-bytes.ts';
 import {
@@ -37,7 +39,8 @@ import {
 } from './layout.ts';
 import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.ts';
 import type { FrameSource } from './frame-source.ts';
-import { MetaTable, MIN_TABLE_WRITES } from './meta-table.ts';
+import { MetaTable } from './meta-table.ts';
+import { MIN_TABLE_WRITES } from './section-table.ts';
 import { parseKeys } from './parse-keys.ts';
 import { unpackMetas } from './entry-metadata-codec.ts';
 import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.ts';
@@ -76,6 +79,8 @@ export class Frame {
   #entries: readonly Entry[] | undefined;
   #metas: readonly (EntryMeta | undefined)[] | undefined;
   #metaTable: MetaTable | undefined;
+  /** The contexts while the frame is loaded, and their table afterwards. */
+  #contexts: readonly (VersionVector | undefined)[] | ContextTable | undefined;
   #batchRuns: readonly BatchRun[] | undefined;
   /**
    * The expiry time of each write, or one number if they are all equal. It is kept when the frame is
@@ -149,21 +154,8 @@ export class Frame {
     if (size === undefined || size > bytes.length) throw malformed('a wrong length');
     if (bytes.readUInt32LE(FRAME_LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');
     const frame = Frame.fromHeader(bytes);
-    frame.#checkSeqs();
+    checkSeqs(frame);
     return frame;
-  }
-
-  /**
-   * Validates the sequence numbers. Even a duplicate frame needs this check, because its sequence numbers are
-   * added to the local copy of the sender's version vector.
-   */
-  #checkSeqs(): void {
-    const isValid = Number.isSafeInteger(this.first) && this.first > 0 && Number.isSafeInteger(this.last);
-    if (!isValid || this.seq(0) !== this.first) throw malformed('an invalid sequence number');
-    if (this.isDense) return;
-    for (let i = 1; i < this.count; i++) {
-      if (this.seq(i) <= this.seq(i - 1)) throw malformed('writes out of order');
-    }
   }
 
   /**
@@ -200,6 +192,7 @@ export class Frame {
     this.#keys = undefined;
     this.#entries = undefined;
     this.#metas = undefined;
+    this.#contexts = undefined;
     this.#batchRuns = undefined;
   }
 
@@ -398,16 +391,26 @@ export class Frame {
   }
 
   context(i: number): VersionVector | undefined {
-    return this.contexts()[i];
+    if (this.#contextsAt === this.#valuesAt) return undefined;
+    if (this.#bytes !== undefined || this.count < MIN_TABLE_WRITES) return this.contexts()[i];
+    if (!(this.#contexts instanceof ContextTable)) {
+      this.#contexts = new ContextTable(this.writerId, this.#readContextSection());
+    }
+    return this.#contexts.read(i, this.#source as FrameSource, this.#at + this.#contextsAt);
+  }
+
+  #readContextSection(): Buffer {
+    return this.#readHeader().subarray(this.#contextsAt, this.#valuesAt);
   }
 
   /** Returns the contexts of all writes in order, or an empty list if no write has one. */
   contexts(): readonly (VersionVector | undefined)[] {
     if (this.#contextsAt === this.#valuesAt) return NONE;
+    if (Array.isArray(this.#contexts)) return this.#contexts;
     if (lastContexts?.frame !== this) {
-      const packed = this.#readHeader().subarray(this.#contextsAt, this.#valuesAt);
-      lastContexts = { frame: this, contexts: unpackContexts(this.writerId, packed) };
+      lastContexts = { frame: this, contexts: unpackContexts(this.writerId, this.#readContextSection()) };
     }
+    if (this.#bytes !== undefined) this.#contexts = lastContexts.contexts;
     return lastContexts.contexts;
   }
 

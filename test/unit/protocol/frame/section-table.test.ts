@@ -3,6 +3,7 @@ import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.ts
 import { sealEntry } from '../../../../src/model/entry.ts';
 import type { EntryMeta } from '../../../../src/model/entry-metadata.ts';
 import { createStamp } from '../../../../src/model/timestamp.ts';
+import { VersionVector } from '../../../../src/model/vector/version-vector.ts';
 import { Frame } from '../../../../src/protocol/frame/frame.ts';
 
 const WRITER = 'o'.repeat(21) as WriterId;
@@ -12,10 +13,23 @@ const METAS: (EntryMeta | undefined)[] = Array.from({ length: 100 }, (_, i) =>
   i % 7 < SAMPLES.length ? SAMPLES[i % 7] : { expiresAt: i, tags: [`own:${i}`] },
 );
 
-/** Returns an unloaded frame whose metadata has been read once, and is no longer cached. */
+const OTHER_WRITER = 'p'.repeat(21) as WriterId;
+const CONTEXTS = METAS.map((_, i) =>
+  i % 3 === 0 ? undefined : new VersionVector([[i % 2 === 0 ? WRITER : OTHER_WRITER, [1, 1_000 * i]]]),
+);
+
+/** Returns an unloaded frame whose metadata and contexts have been read once, and are no longer cached. */
 function openUnloaded() {
   const writes = METAS.map((meta, i) =>
-    sealEntry({ writerId: WRITER, seq: i + 1, stamp: createStamp(1, i), key: `k${i}`, value: '1', meta }),
+    sealEntry({
+      writerId: WRITER,
+      seq: i + 1,
+      stamp: createStamp(1, i),
+      key: `k${i}`,
+      value: '1',
+      meta,
+      context: CONTEXTS[i],
+    }),
   );
   const { bytes } = Frame.of(DEFAULT_BUCKET, writes);
   const file = Buffer.concat([Buffer.alloc(OFFSET), bytes]);
@@ -30,6 +44,7 @@ function openUnloaded() {
   const frames = [Frame.open(bytes), Frame.open(bytes)] as const;
   for (const frame of frames) frame.unload({ read, reportCorruption }, OFFSET);
   for (const frame of frames) frame.meta(0);
+  for (const frame of frames) frame.context(0);
   lengths.length = 0;
   return { frame: frames[0], file, lengths };
 }
@@ -50,4 +65,18 @@ test('detects a change of the metadata on the disk', () => {
   const { frame, file } = openUnloaded();
   file.write('9', file.indexOf('own:40') + 'own:'.length);
   expect(() => frame.meta(40)).toThrow('corrupt');
+});
+
+test('reads the context of one write without those of the others', () => {
+  const { frame, lengths } = openUnloaded();
+  const hashes = CONTEXTS.map((context) => context?.hash());
+  expect(CONTEXTS.map((_, i) => frame.context(i)?.hash())).toEqual(hashes);
+  expect(Math.max(...lengths)).toBeLessThan(50);
+});
+
+test('detects a change of a context on the disk', () => {
+  const { frame, file } = openUnloaded();
+  const valuesAt = file.length - METAS.length;
+  file.fill(0, valuesAt - 10, valuesAt);
+  expect(() => frame.context(98)).toThrow('corrupt');
 });
