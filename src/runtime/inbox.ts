@@ -3,6 +3,7 @@ import type { LinkId } from '../model/base/ids.ts';
 import { findLargest, type TableRegistry } from '../model/base/table-registry.ts';
 import type {
   LocalWrite,
+  SubmittedMessage,
   ReceivedMessage,
   ReplicaInput,
   SubmittedCommand,
@@ -38,8 +39,8 @@ const SHARE_BYTES = MAX_TURN_BYTES;
  */
 const MAX_LINK_BYTES = 16 * 2 ** 20;
 /**
- * The number of publishes in the main queue. Each takes a turn, so a burst of thousands would delay the
- * heartbeats behind it for longer than an election timeout.
+ * The number of publishes in the main queue. A burst of thousands would delay the heartbeats behind it for
+ * longer than an election timeout.
  */
 const MAX_QUEUED_PUBLISHES = 64;
 
@@ -81,7 +82,7 @@ export class Inbox {
   readonly #overflowing = new Set<LinkId>();
   /** The number of publishes in the main queue. */
   #queuedPublishes = 0;
-  #publishOverflow = new Fifo<ReplicaInput>();
+  #publishOverflow = new Fifo<SubmittedMessage>();
   readonly #flow: LinkBackpressure;
 
   constructor(flow: LinkBackpressure) {
@@ -104,11 +105,6 @@ export class Inbox {
   }
 
   add(input: ReplicaInput): void {
-    if (input.kind === 'publish') {
-      this.#publishOverflow.push(input);
-      this.#queuePublishes(MAX_QUEUED_PUBLISHES);
-      return;
-    }
     // A peer that has left sends nothing more.
     if (input.kind === 'leave') this.#queuePublishes(Infinity);
     // Queue `linkClosed` behind the link's overflow messages, so that it cannot overtake them.
@@ -117,12 +113,29 @@ export class Inbox {
     else this.#inputs.push(input);
   }
 
+  publish(message: SubmittedMessage): void {
+    this.#publishOverflow.push(message);
+    this.#queuePublishes(MAX_QUEUED_PUBLISHES);
+  }
+
   #queuePublishes(limit: number): void {
     while (this.#queuedPublishes < limit) {
       const publish = this.#publishOverflow.shift();
       if (!publish) return;
-      this.#inputs.push(publish);
-      this.#queuedPublishes++;
+      this.#queuePublish(publish);
+    }
+  }
+
+  #queuePublish(publish: SubmittedMessage): void {
+    this.#queuedPublishes++;
+    const bytes = publish.message.length + MESSAGE_BYTES;
+    const last = this.#inputs.at(-1);
+    if (last?.kind === 'publish' && this.#turnBytes < MAX_TURN_BYTES) {
+      (last.messages as SubmittedMessage[]).push(publish);
+      this.#turnBytes += bytes;
+    } else {
+      this.#turnBytes = bytes;
+      this.#inputs.push({ kind: 'publish', messages: [publish] });
     }
   }
 
@@ -210,7 +223,7 @@ export class Inbox {
       for (const message of input.messages) this.#release(message);
     }
     if (input?.kind === 'publish') {
-      this.#queuedPublishes--;
+      this.#queuedPublishes -= input.messages.length;
       this.#queuePublishes(MAX_QUEUED_PUBLISHES);
     }
     for (const link of this.#overflowing) this.#refill(link);

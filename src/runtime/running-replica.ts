@@ -1,7 +1,7 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { getDialTimeoutMs } from '../config/config.ts';
 import { MAX_MESSAGE_BYTES } from '../protocol/limits.ts';
-import { splitBundle } from '../protocol/push-bundles.ts';
+import { splitBundle } from '../protocol/bundles.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { StoreView } from '../replica/state/store-interface.ts';
 import { keepDamagedSegments } from '../storage/keep-damaged-segments.ts';

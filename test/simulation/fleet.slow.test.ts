@@ -185,7 +185,8 @@ describe('among 40 peers', () => {
   test('a topic message reaches all peers although its idle publisher has lost a link', () => {
     const world = startFleet(40);
     const publisher = world.peers[20] as SimPeer;
-    const publish = (): void => publisher.take({ kind: 'publish', request: 1, topic: 'news', message: '1' });
+    const publish = (): void =>
+      publisher.take({ kind: 'publish', messages: [{ request: 1, topic: 'news', message: '1' }] });
     publish();
     world.run(world.now + 10_000);
     listNeighbours(world, publisher)[0]?.crash();

@@ -43,7 +43,7 @@ function startCluster(seed: number, count: number, fullMeshMaxPeers = 50): SimPe
 }
 
 const publish = (peer: SimPeer | undefined, message: string): void =>
-  peer?.take({ kind: 'publish', request: 0, topic: 'news', message });
+  peer?.take({ kind: 'publish', messages: [{ request: 0, topic: 'news', message }] });
 const getReceived = (peer: SimPeer): readonly string[] => received.get(peer) ?? [];
 const topicsSent = (): number => world.network.sent.get('topic') ?? 0;
 

@@ -58,7 +58,10 @@ class PublishingCluster {
 
   publishFor(ms: number): void {
     for (let elapsed = 0; elapsed < ms; elapsed += this.intervalMs) {
-      this.publisher.take({ kind: 'publish', request: 0, topic: 'news', message: `${this.#published}` });
+      this.publisher.take({
+        kind: 'publish',
+        messages: [{ request: 0, topic: 'news', message: `${this.#published}` }],
+      });
       this.#published++;
       this.world.run(this.world.now + this.intervalMs);
     }

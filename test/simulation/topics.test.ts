@@ -28,7 +28,10 @@ function start(topology: 'mesh' | 'chain') {
   const run = (ms: number): boolean => world.run(world.now + ms);
   const publish = (numbers: readonly number[]): void => {
     for (const request of numbers) {
-      publisher.take({ kind: 'publish', request, topic: String(request), message: `"${PADDING}"` });
+      publisher.take({
+        kind: 'publish',
+        messages: [{ request, topic: String(request), message: `"${PADDING}"` }],
+      });
     }
   };
   run(10_000);

@@ -5,7 +5,7 @@ import { nanoid } from 'nanoid';
 import { WebSocket } from 'ws';
 import type { BucketName, PeerId, PeerSessionId } from '../../src/model/base/ids.ts';
 import { decodeMessage, encodeMessage } from '../../src/protocol/codec.ts';
-import { splitBundle } from '../../src/protocol/push-bundles.ts';
+import { splitBundle } from '../../src/protocol/bundles.ts';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.ts';
 import type { Hello, PeerMessage } from '../../src/protocol/messages.ts';
 import { eventually } from './eventually.ts';

@@ -181,8 +181,8 @@ export type ReplicaInput =
       readonly dots: VersionVector;
       readonly scope: HolderScope;
     }
-  /** Sends a transient message to the subscribers on all peers. Replies when the links have taken it. */
-  | { readonly kind: 'publish'; readonly request: number; readonly topic: string; readonly message: string }
+  /** Sends transient messages to the subscribers on all peers. Replies to each when the links have taken it. */
+  | { readonly kind: 'publish'; readonly messages: readonly SubmittedMessage[] }
   /** Sends bytes of forwarded calls to a neighbour. */
   | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
   /** The services start no further forwarded call, because this peer is stopping. */
@@ -252,6 +252,12 @@ export interface SubmittedCommand {
   readonly bucket: BucketName;
   readonly command: LeaderCommand;
   readonly withinMs: number;
+}
+
+export interface SubmittedMessage {
+  readonly request: number;
+  readonly topic: string;
+  readonly message: string;
 }
 
 export interface ReceivedMessage {

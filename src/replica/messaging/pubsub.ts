@@ -4,6 +4,7 @@ import type { Link } from '../../protocol/link-state.ts';
 import type { Topic } from '../../protocol/messages.ts';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 import type { MessageHandlers, InputHandlers, Component, EventListeners } from '../core/component.ts';
+import type { SubmittedMessage } from '../core/inputs-and-effects.ts';
 import type { Turn } from '../core/turn.ts';
 import { TopicGaps } from './topic-gaps.ts';
 import { TopicQueue } from './topic-queue.ts';
@@ -33,7 +34,9 @@ export class PubSub implements Component {
   };
 
   readonly inputs: InputHandlers = {
-    publish: (turn, { request, topic, message }) => this.#publish(turn, request, topic, message),
+    publish: (turn, { messages }) => {
+      for (const message of messages) this.#publish(turn, message);
+    },
   };
 
   readonly on: EventListeners = {
@@ -48,7 +51,7 @@ export class PubSub implements Component {
     this.#queue = new TopicQueue(core, flood);
   }
 
-  #publish(turn: Turn, request: number, topic: string, text: string): void {
+  #publish(turn: Turn, { request, topic, message: text }: SubmittedMessage): void {
     const { refusal } = this.#queue;
     if (refusal) {
       turn.reply(request, refusal);

@@ -221,7 +221,7 @@ function peerRestartsOften(seed: number): void {
 function senderReturns(seed: number): void {
   const cluster = new ChurningCluster(seed);
   const countSendersAfter = (sender: SimPeer): number | undefined => {
-    sender.take({ kind: 'publish', request: 0, topic: 'news', message: '1' });
+    sender.take({ kind: 'publish', messages: [{ request: 0, topic: 'news', message: '1' }] });
     cluster.wait(1_000);
     const tables = cluster.hub.replica.core.tables.read();
     return tables.find(({ name }) => name === 'message_senders')?.size;

@@ -132,23 +132,39 @@ describe('Inbox', () => {
 });
 
 describe('a burst of publishes', () => {
-  const publishes = Array.from({ length: 5000 }, (_, request): ReplicaInput => {
-    return { kind: 'publish', request, topic: 'news', message: '1' };
-  });
+  const publishes = Array.from({ length: 5000 }, (_, request) => ({ request, topic: 'news', message: '1' }));
+  const listMessages = (inputs: ReplicaInput[]) =>
+    inputs.flatMap((input) => (input.kind === 'publish' ? input.messages : []));
 
   test('keeps its order, and lets a received heartbeat pass', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
-    for (const publish of publishes) inbox.add(publish);
+    for (const publish of publishes) inbox.publish(publish);
     inbox.received({ link: FIRST, bytes: new Uint8Array(10) });
     const inputs = drain(inbox);
-    expect(inputs.findIndex(({ kind }) => kind === 'received')).toBeLessThanOrEqual(100);
-    expect(inputs.filter(({ kind }) => kind === 'publish')).toEqual(publishes);
+    const earlier = inputs.slice(
+      0,
+      inputs.findIndex(({ kind }) => kind === 'received'),
+    );
+    expect(listMessages(earlier).length).toBeLessThanOrEqual(100);
+    expect(listMessages(inputs)).toEqual(publishes);
+  });
+
+  test.each([
+    ['short messages share a turn', 1, 1],
+    ['each large message takes a turn', 2 ** 20, 10],
+  ])('%s', (_name, length, turns) => {
+    const inbox = new Inbox(NO_BACKPRESSURE);
+    const message = '1'.repeat(length);
+    for (let request = 0; request < 10; request++) inbox.publish({ request, topic: 'news', message });
+    expect(drain(inbox)).toHaveLength(turns);
   });
 
   test('is sent before the peer leaves', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
-    for (const publish of publishes) inbox.add(publish);
+    for (const publish of publishes) inbox.publish(publish);
     inbox.add({ kind: 'leave' });
-    expect(drain(inbox)).toEqual([...publishes, { kind: 'leave' }]);
+    const inputs = drain(inbox);
+    expect(inputs.pop()).toEqual({ kind: 'leave' });
+    expect(listMessages(inputs)).toEqual(publishes);
   });
 });

@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import type { LinkId } from '../../../src/model/base/ids.ts';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
 import { MalformedMessage } from '../../../src/protocol/codec/fields.ts';
-import { bundlePushes, MAX_BUNDLE_BYTES, splitBundle } from '../../../src/protocol/push-bundles.ts';
+import { bundleMessages, MAX_BUNDLE_BYTES, splitBundle } from '../../../src/protocol/bundles.ts';
 import { LinkOutbox } from '../../../src/runtime/link-outbox.ts';
 import { buildFrame, op } from '../replica/builders.ts';
 
@@ -19,9 +19,12 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-function createOutbox({ mayHold = true, isAwaited = false } = {}) {
+function createOutbox({ mayHold = true, isAwaited = false, protocol = 18 } = {}) {
   const sent: Uint8Array[][] = [];
-  const outbox = new LinkOutbox({ send: (_link, bytes) => sent.push(splitBundle(bytes)) }, { mayHold });
+  const outbox = new LinkOutbox(
+    { send: (_link, bytes) => sent.push(splitBundle(bytes)) },
+    { mayHold, getProtocol: () => protocol },
+  );
   const runTurn = (writes: number, ...messages: Uint8Array[]): void => {
     const sends = messages.map((bytes) => ({ link: 1 as LinkId, bytes }));
     outbox.send({ sends, writeOutcomes: Array.from({ length: writes }, () => []) }, Date.now(), isAwaited);
@@ -29,7 +32,21 @@ function createOutbox({ mayHold = true, isAwaited = false } = {}) {
   return { sent, runTurn };
 }
 
-test('only consecutive pushes share a socket write', () => {
+test('the messages of a turn share a socket write', () => {
+  const { sent, runTurn } = createOutbox({ protocol: 19 });
+  runTurn(3, A, PING, PING, B);
+  expect(sent).toEqual([[A, PING, PING, B]]);
+});
+
+test('a turn with thousands of short messages sends valid bundles', () => {
+  const { sent, runTurn } = createOutbox({ protocol: 19 });
+  const pings = Array.from({ length: 3000 }, () => PING);
+  runTurn(0, ...pings);
+  expect(sent).toHaveLength(3);
+  expect(sent.flat()).toEqual(pings);
+});
+
+test('with protocol 18, only consecutive pushes share a socket write', () => {
   const { sent, runTurn } = createOutbox();
   runTurn(3, A, B, PING, PING, A);
   expect(sent).toEqual([[A, B], [PING], [PING], [A]]);
@@ -44,6 +61,30 @@ test('under load, pushes wait for the timer or for another message', () => {
   runTurn(32, B);
   runTurn(0, PING);
   expect(sent).toEqual([[B], [PING]]);
+});
+
+test('pushes stop waiting for a second if the writes stop whenever they wait', () => {
+  const { sent, runTurn } = createOutbox();
+  const isSecondTurnHeld = (): boolean => {
+    runTurn(16, A);
+    sent.length = 0;
+    runTurn(16, B);
+    const isHeld = sent.length === 0;
+    jest.advanceTimersByTime(20);
+    return isHeld;
+  };
+  expect(Array.from({ length: 5 }, isSecondTurnHeld)).toEqual([true, true, true, false, false]);
+  jest.advanceTimersByTime(1000);
+  expect(isSecondTurnHeld()).toBe(true);
+});
+
+test('pushes keep waiting while the writes continue', () => {
+  const { sent, runTurn } = createOutbox();
+  for (let ms = 0; ms < 100; ms++) {
+    runTurn(16, A);
+    jest.advanceTimersByTime(1);
+  }
+  expect(sent.length).toBeLessThanOrEqual(11);
 });
 
 test.each([
@@ -64,7 +105,7 @@ function wrap(part: Uint8Array): Buffer {
 }
 
 test('a bundle has the documented layout', () => {
-  expect(bundlePushes([A, B])).toEqual([Buffer.concat([wrap(A), wrap(B).subarray(1)])]);
+  expect(bundleMessages([A, B])).toEqual([Buffer.concat([wrap(A), wrap(B).subarray(1)])]);
 });
 
 test.each([
@@ -72,7 +113,8 @@ test.each([
   ['is truncated', wrap(A).subarray(0, -1)],
   ['has a trailing byte', Buffer.concat([wrap(A), Buffer.alloc(1)])],
   ['is nested', wrap(wrap(A))],
-  ['has another message', wrap(PING)],
+  ['has an empty message', wrap(new Uint8Array())],
+  ['has too many messages', Buffer.concat([wrap(PING), ...Array(1024).fill(wrap(PING).subarray(1))])],
   ['is too large', wrap(LARGE)],
 ])('a bundle that %s is malformed', (_name, bytes) => {
   expect(splitBundle(bytes)[0]).toBe(bytes);

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { RumeurError } from '../../../src/model/base/errors.ts';
 import { DEFAULT_BUCKET, type LinkId } from '../../../src/model/base/ids.ts';
+import { splitBundle } from '../../../src/protocol/bundles.ts';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.ts';
 import { Replica } from '../../../src/replica/replica.ts';
 import type { Durability } from '../../../src/config/config.ts';
@@ -46,7 +47,7 @@ test('runs due timers during a flood of messages', async () => {
   const sent: string[] = [];
   const ignore = (): void => undefined;
   loop.start({
-    send: (_, bytes) => void sent.push(decodeMessage(bytes).type),
+    send: (_, bytes) => void sent.push(...splitBundle(bytes).map((part) => decodeMessage(part).type)),
     dial: ignore,
     close: ignore,
     pause: ignore,
