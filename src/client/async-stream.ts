@@ -9,6 +9,8 @@ export interface BufferingIterator<T> extends AsyncIterator<T, unknown> {
   takeBuffered?(): readonly T[];
 }
 
+const toResult = <T>(value: T): IteratorResult<T> => ({ done: false, value });
+
 /**
  * Wraps an iterator as an `AsyncStream`.
  * @param open is called immediately; if it throws, the first read rejects
@@ -36,18 +38,22 @@ export function createAsyncStream<S, T>(
     await source.return?.();
     return { done: true, value: undefined };
   };
+  const fail = (error: unknown): never => {
+    void end();
+    throw error;
+  };
+  const convert = (result: IteratorResult<S, unknown>): MaybePromise<IteratorResult<T>> => {
+    if (result.done) return end();
+    try {
+      const item = toItem(result.value);
+      return item instanceof Promise ? item.then(toResult, fail) : toResult(item);
+    } catch (error) {
+      return fail(error);
+    }
+  };
+  const read = (): Promise<IteratorResult<S, unknown>> => source.next();
   const stream: AsyncStream<T> = {
-    async next() {
-      try {
-        const pending = signal ? unlessAborted(signal, () => source.next()) : source.next();
-        const result = await pending;
-        if (result.done) return await end();
-        return { done: false, value: await toItem(result.value) };
-      } catch (error) {
-        void end();
-        throw error;
-      }
-    },
+    next: () => (signal ? unlessAborted(signal, read) : read()).then(convert, fail),
     async toArray() {
       const all: T[] = [];
       for await (const first of stream) {

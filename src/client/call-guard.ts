@@ -207,7 +207,7 @@ export class CallGuard {
       );
       const removeListener = this.lifetime.onClose(() => source.end());
       return {
-        next: () => readItem(source, onStatus, method),
+        next: createItemReader(source, onStatus, method),
         return: async () => {
           removeListener();
           await source.return();
@@ -269,23 +269,25 @@ export class CallGuard {
   }
 }
 
-/** Returns the next item, and reports the statuses before it. */
-async function readItem(
+type ItemResult = IteratorResult<StreamItem, unknown>;
+
+/** Returns a function that reads the next item, and reports the statuses before it. */
+function createItemReader(
   source: StreamSource,
   onStatus: NonNullable<StreamOptions['onStatus']>,
   method: Method | undefined,
-): Promise<IteratorResult<StreamItem, unknown>> {
-  for (;;) {
-    let result: IteratorResult<StreamItem, unknown>;
-    try {
-      result = await source.next();
-    } catch (error) {
-      throw restateError(error, method);
-    }
+): () => Promise<ItemResult> {
+  const fail = (error: unknown): never => {
+    throw restateError(error, method);
+  };
+  const skipStatus = (result: ItemResult): MaybePromise<ItemResult> => {
     if (result.done || !('status' in result.value)) return result;
     const { status, cause } = result.value;
     onStatus(status as StreamStatus, cause as RumeurError | undefined);
-  }
+    return read();
+  };
+  const read = (): Promise<ItemResult> => source.next().then(skipStatus, fail);
+  return read;
 }
 
 /** A call may start later, when its caller has changed a list such as `tags`. */

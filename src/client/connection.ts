@@ -11,6 +11,7 @@ import {
   type CallHeader,
   CLIENTS_PATH,
   createClientMismatchError,
+  ITEMS_HANDSHAKE,
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
   LIMITS_EVENT,
@@ -200,7 +201,7 @@ export class Connection {
     try {
       const credentials = await getCredentials?.();
       const handshake = isLibrary
-        ? { ...LIBRARY_HANDSHAKE, timeoutMs, isBrowser: platform?.isBrowser }
+        ? { ...LIBRARY_HANDSHAKE, ...ITEMS_HANDSHAKE, timeoutMs, isBrowser: platform?.isBrowser }
         : { timeoutMs };
       if (this.#settleOpen) send({ ...handshake, ...credentials });
     } catch (thrown) {

@@ -5,18 +5,13 @@ import type { Admin, Bucket, Database } from '../contract/database.ts';
 import { DATABASE_IDENTITY } from '../contract/database-identity.ts';
 import { IDENTIFY } from '../contract/identify.ts';
 import type { StandardSchema } from '../contract/types/standard-schema.ts';
-import {
-  checkOptionNames,
-  checkString,
-  decodeValue,
-  encodeValue,
-  parseList,
-} from '../contract/key-value-validation.ts';
+import { checkOptionNames, checkString, encodeValue, parseList } from '../contract/key-value-validation.ts';
 import { toToken } from '../model/base/session-token.ts';
 import type { SessionState } from '../model/base/sessions/session-state.ts';
 import { parseDefaults } from './bucket-defaults.ts';
 import { checkSchema } from './bucket-schema.ts';
 import { CallGuard } from './call-guard.ts';
+import { decodeStreamValue } from './decode-stream-value.ts';
 import { Lifetime } from './lifetime.ts';
 import { createKeyValueStore } from './key-value-store.ts';
 import { runTransaction } from './transactions/run-transaction.ts';
@@ -61,9 +56,10 @@ export function createDatabase(guard: CallGuard): Database {
     publish: (topic, message) =>
       guard.call('publish', () => [topic, encodeValue(message, invoker.limits)], undefined, toNothing),
     subscribe: <T>(pattern: string, options?: StreamOptions) =>
-      guard.stream('subscribe', [pattern], options, (item): Message<T> => ({
-        ...item,
-        message: decodeValue(item.message) as T,
+      guard.stream('subscribe', [pattern], options, ({ topic, message, from }): Message<T> => ({
+        topic,
+        message: decodeStreamValue(message) as T,
+        from: { ...from },
       })),
     // A `Peer` is not a session, and replaces this method.
     sessionToken: () => (session ? issueToken(session.state, lifetime) : ''),

@@ -29,6 +29,7 @@ import type { BucketSchema } from '../contract/value-codec.ts';
 import { createAsyncStream } from './async-stream.ts';
 import { applySchema, encodeWithSchema, refuseComputedWrite } from './bucket-schema.ts';
 import { type CallGuard, type CallOptions, copyItem } from './call-guard.ts';
+import { decodeStreamValue } from './decode-stream-value.ts';
 import { createGetOrSet } from './get-or-set.ts';
 import { discardLoads } from './running-loads.ts';
 import { readPagesUpTo } from './pagination.ts';
@@ -96,6 +97,20 @@ function decodeRow(schema: BucketSchema | undefined, row: Row, key = row.key): M
   return andThen(decode(schema, key, row.value), (value) => ({ ...row, value }));
 }
 
+/** Several streams may share the item, so the result has none of its objects. */
+function decodeChange(
+  schema: BucketSchema | undefined,
+  item: Row & { tags?: readonly string[] },
+): MaybePromise<object> {
+  const change: Record<string, unknown> = { ...item };
+  if (item.tags) change['tags'] = [...item.tags];
+  if (item.value === undefined) return change;
+  return andThen(decode(schema, item.key, item.value, decodeStreamValue), (value) => {
+    change['value'] = value;
+    return change;
+  });
+}
+
 type ListedRow<N extends ListingName> = ValueOf<N, 'stored'>[number];
 
 /** The name of the writer (`by`) is not part of a `KeyValue`. */
@@ -150,7 +165,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
 
 export function createKeyValueStore(guard: CallGuard, schema?: BucketSchema): KeyValueStore {
   const toChange = <T>(item: ItemOf<'watch', 'stored'>) =>
-    decodeRow<T, typeof item>(schema, item) as MaybePromise<FeedItem<T>>;
+    decodeChange(schema, item) as MaybePromise<FeedItem<T>>;
 
   // Only a watch with `since` has items that are not changes.
   function watch<T>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;

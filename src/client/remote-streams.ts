@@ -2,14 +2,21 @@
  * Passes the events of one connection to its watches and subscriptions. A disconnect fails them all, because the
  * peer discards them at that point. `ResumingStream` buffers the items, and starts a failed stream again.
  */
+import { type ItemGroup, ITEMS_EVENT } from '../contract/client-handshake.ts';
 import type { StreamItem } from '../contract/invoker.ts';
 import type { ReplyOf, StreamName } from '../contract/operations/operation-map.ts';
 import type { RumeurError } from '../model/base/errors.ts';
 import type { Connection } from './connection.ts';
 import { createLostError } from './connection-errors.ts';
 
-/** A `change` or `message` event, a `changes` event with `items`, or a `failed` event with an `error` field. */
-type StreamEvent = StreamItem & { readonly id: string; readonly items?: readonly StreamItem[] };
+/** A `change` or `message` event, or a `failed` event with an `error` field. */
+type StreamEvent = StreamItem & { readonly id: string };
+
+/** What has arrived for one stream. Other streams may share the items. */
+interface Arrival {
+  readonly id: string;
+  readonly items: readonly StreamItem[];
+}
 
 /** Receives one stream from one connection. */
 export interface StreamReceiver {
@@ -28,15 +35,22 @@ export class RemoteStreams {
   readonly #connection: Connection;
   readonly #listeners = new Map<string, Listener>();
   /** The events of streams whose id is not known yet. An event can arrive before the reply that has the id. */
-  #early: StreamEvent[] = [];
+  #early: Arrival[] = [];
   #starting = 0;
 
   constructor(connection: Connection) {
     this.#connection = connection;
-    for (const name of ['change', 'changes', 'message', 'failed']) {
-      connection.onEvent(name, (event: StreamEvent) => this.#receive(event));
+    connection.onEvent(ITEMS_EVENT, (groups: readonly ItemGroup[]) => {
+      for (const { ids, items } of groups) {
+        for (const id of ids) this.#receive({ id, items });
+      }
+    });
+    // Apart from `failed`, only a peer of 0.1.0 sends these events.
+    for (const name of ['change', 'message', 'failed']) {
+      connection.onEvent(name, ({ id, ...item }: StreamEvent) => this.#receive({ id, items: [item] }));
     }
-    connection.onEvent('gap', ({ id }: StreamEvent) => this.#receive({ id, status: 'gap' }));
+    connection.onEvent('changes', (arrival: Arrival) => this.#receive(arrival));
+    connection.onEvent('gap', ({ id }: StreamEvent) => this.#receive({ id, items: [{ status: 'gap' }] }));
     connection.onClose(() => {
       for (const id of this.#listeners.keys()) this.#fail(id, createLostError(connection.url));
     });
@@ -46,18 +60,17 @@ export class RemoteStreams {
     return this.#listeners.size;
   }
 
-  #receive(event: StreamEvent): void {
-    const { id, items, ...item } = event;
+  #receive(arrival: Arrival): void {
+    const { id, items } = arrival;
     if (!this.#listeners.has(id)) {
-      if (this.#starting > 0) this.#early.push(event);
+      if (this.#starting > 0) this.#early.push(arrival);
       return;
     }
-    if ('error' in item) {
-      this.#fail(id, this.#connection.parseError(item['error']));
-      return;
+    for (const item of items) {
+      // Any item may stop the stream, which removes its listener.
+      if ('error' in item) this.#fail(id, this.#connection.parseError(item['error']));
+      else this.#listeners.get(id)?.onItem(item);
     }
-    // Any item may stop the stream, which removes its listener.
-    for (const each of items ?? [item]) this.#listeners.get(id)?.onItem(each);
   }
 
   #fail(id: string, error: RumeurError): void {
@@ -99,9 +112,9 @@ export class RemoteStreams {
       this.#listeners.set(id, { onItem: onMarker, onError: reject });
       if (receiver.signal.aborted) stop();
       else receiver.signal.addEventListener('abort', stop);
-      for (const event of this.#early) {
-        // Any event may stop the stream, which removes its listener.
-        if (event.id === id && this.#listeners.has(id)) this.#receive(event);
+      for (const arrival of this.#early) {
+        // Any item may stop the stream, which removes its listener.
+        if (arrival.id === id && this.#listeners.has(id)) this.#receive(arrival);
       }
     });
   }

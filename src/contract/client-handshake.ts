@@ -1,5 +1,6 @@
 /** The constants that a client needs to connect to a peer, and the handshake of `rumeur/client`. */
 import { RumeurError } from '../model/base/errors.ts';
+import type { StreamItem } from './invoker.ts';
 import type { ValueLimits } from './json-validation.ts';
 
 export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.ts';
@@ -12,9 +13,21 @@ export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.ts';
  * - It sends `STOPPING_EVENT` before a shutdown or a decommission, and serves the client until it disconnects.
  * - It starts every stream with a marker, which is an event without a key or topic. The marker of a watch has
  *   the cursor at which the watch starts, and further markers bring that cursor up to date.
- * - It sends the items of a feed in `changes` events, each with the `id` of the feed and several `items`.
+ * - If `auth` also has `ITEMS_HANDSHAKE`, it sends the items and markers of all streams in `ITEMS_EVENT`.
  */
 export const LIBRARY_HANDSHAKE = { values: 'stored', protocol: 2 } as const;
+
+/** A client of 0.1.0 lacks it, and a peer of 0.1.0 ignores it. Each item then has an event that names one stream. */
+export const ITEMS_HANDSHAKE = { items: true } as const;
+
+/** Its argument is a list of `ItemGroup`. */
+export const ITEMS_EVENT = 'items';
+
+/** Each of the streams receives all of the items. */
+export interface ItemGroup {
+  readonly ids: readonly string[];
+  readonly items: readonly StreamItem[];
+}
 
 /** A one-shot command of the CLI adds this to its `auth`. It asks for a spare slot if the peer is full. */
 export const COMMAND_HANDSHAKE = { command: true } as const;

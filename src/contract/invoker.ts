@@ -22,7 +22,10 @@ export interface CallContext {
   readonly isPinned?: true;
 }
 
-/** The payload of a `change` or `message` event, without its `id` field; or a `StreamStatus` in the field `status`. */
+/**
+ * The payload of a `change` or `message` event, without its `id` field; or a `StreamStatus` in the field `status`.
+ * Several streams may share one item, so the application must receive a copy.
+ */
 export type StreamItem = Readonly<Record<string, unknown>>;
 
 export interface StreamSource extends AsyncIterator<StreamItem, unknown> {

@@ -27,6 +27,7 @@ import { measureArguments } from '../contract/measure-arguments.ts';
 import type { Options } from '../contract/shared-options.ts';
 import { getTextOption } from '../contract/operations/call-keys.ts';
 import { findPeerListener } from '../client/serving-peer.ts';
+import { rememberLast } from '../plumbing/remember-last.ts';
 import { timed } from '../services/meter.ts';
 import { DEFAULT_CALL_TIMEOUT_MS } from '../services/call-waits.ts';
 
@@ -233,11 +234,14 @@ function deferSource(opening: Promise<StreamSource>): StreamSource {
   };
 }
 
+/** The watches of a key receive each change one after the other. */
+const formatSharedChange = rememberLast(formatStoredChange);
+
 function openWatch(caller: FullCaller, scope: StreamScope, since: string | undefined): StreamSource {
   const watch = new RoutedWatch(caller, scope, since, {
     onChange(change) {
       const size = change.key.length + (change.value?.length ?? 0);
-      buffer.push(formatStoredChange(change), size);
+      buffer.push(formatSharedChange(change), size);
     },
     onEnd: (error) => buffer.fail(error),
   });
@@ -250,7 +254,7 @@ function openWatch(caller: FullCaller, scope: StreamScope, since: string | undef
 
 function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
   const buffer = new StreamBuffer<StreamItem>((push): (() => void) => {
-    const onMessage = (event: TopicMessage): void => push({ ...event }, event.message.length);
+    const onMessage = (event: TopicMessage): void => push(event, event.message.length);
     return pubsub.subscribe(pattern, {
       onMessage,
       getReader: () => buffer,

@@ -190,7 +190,8 @@ export class ResumingStream implements StreamSource {
       return;
     }
     // The stream can resume from either kind of cursor.
-    const { partialCursor, cursor = partialCursor, ...change } = item;
+    const cursor = item['cursor'] ?? item['partialCursor'];
+    const change = cursor === undefined ? item : omitCursor(item);
     if (this.#isFeed) {
       // Markers stay internal.
       if ('key' in item || 'upToDate' in item) this.#buffer.push(item, bytes);
@@ -239,9 +240,16 @@ export class ResumingStream implements StreamSource {
   }
 }
 
+function omitCursor(item: StreamItem): StreamItem {
+  // eslint-disable-next-line @typescript-eslint/no-unused-vars
+  const { cursor, partialCursor, ...change } = item;
+  return change;
+}
+
 function measureItem(item: StreamItem): number {
   let size = 0;
-  for (const field of Object.values(item)) {
+  for (const name in item) {
+    const field = item[name];
     if (typeof field === 'string') size += field.length;
   }
   return size;

@@ -1,3 +1,4 @@
+import type { StreamItem } from '../invoker.ts';
 import type { PeerRef } from '../schemas/shared-reply-fields.ts';
 import type { Row } from './rows.ts';
 
@@ -77,7 +78,7 @@ export function toFeedItems(
 }
 
 /** A message for the current subscribers of a topic. */
-export interface TopicMessage {
+export interface TopicMessage extends StreamItem {
   readonly topic: string;
   /** The payload, encoded like a stored value. */
   readonly message: string;

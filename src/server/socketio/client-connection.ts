@@ -31,6 +31,7 @@ import {
 import { ReplyQueue } from './reply-queue.ts';
 import { CALLS_EVENT, MIN_ATTACHED_LENGTH } from '../../contract/pipelining.ts';
 import {
+  ITEMS_EVENT,
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
   LIMITS_EVENT,
@@ -44,7 +45,8 @@ import { decodeClamp } from '../../contract/operations/clamp-option.ts';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.ts';
 import type { Reply } from '../../contract/operation.ts';
 import type { Options } from '../../contract/shared-options.ts';
-import { type LibraryClients, isLibraryClient, RequestExpiry } from './library-clients.ts';
+import { ItemQueue } from './item-queue.ts';
+import { acceptsItems, type LibraryClients, isLibraryClient, RequestExpiry } from './library-clients.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
 import { type EventLimits, maxMessageBytes } from './limits.ts';
 import { Outbox, type Outboxes } from './outbox.ts';
@@ -101,6 +103,7 @@ export class ClientConnection implements FullCaller {
   readonly #disconnected = new AbortController();
   /** Present for a library client. */
   readonly #replies: ReplyQueue | undefined;
+  readonly #items: ItemQueue | undefined;
   readonly #flow: ConnectionFlow;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
@@ -128,7 +131,9 @@ export class ClientConnection implements FullCaller {
       quota: auth.quota,
       run: (call, value, receivedAt) => this.#runCall(call, value, receivedAt),
     });
+    if (acceptsItems(socket)) this.#items = new ItemQueue((groups) => this.#emitOrHold(ITEMS_EVENT, groups));
     this.watches = new ConnectionWatches(this, {
+      items: this.#items,
       backlog: {
         get bytes() {
           // The replies to a burst of a library client must not end its streams.
@@ -199,6 +204,11 @@ export class ClientConnection implements FullCaller {
   }
 
   #emitStreamEvent(event: string, body: object): void {
+    this.#items?.flush();
+    this.#emitOrHold(event, body);
+  }
+
+  #emitOrHold(event: string, body: object): void {
     if (this.#refresher?.isSuspended()) this.#refresher.holdEvent(event, body);
     else this.#outbox.countAsStream(() => this.#socket.emit(event, body));
   }
@@ -242,7 +252,13 @@ export class ClientConnection implements FullCaller {
     const [id, event, header, ...payload] = call;
     // Only a `set` has an attached value, which follows its key.
     if (value) payload[1] = new AttachedValue(value);
-    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body), header, receivedAt);
+    this.#receive(event, payload, (body) => this.#reply(id as number, body), header, receivedAt);
+  }
+
+  #reply(id: number, body: object): void {
+    // A client has its own message when `publish` returns.
+    this.#items?.flush();
+    this.#replies?.add(id, body);
   }
 
   #receive(

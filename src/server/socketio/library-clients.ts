@@ -4,6 +4,7 @@ import { waitAtMost } from '../../plumbing/async/abort.ts';
 import {
   type CallHeader,
   createClientMismatchError,
+  ITEMS_HANDSHAKE,
   LIBRARY_HANDSHAKE,
   NOT_STARTED,
   STOPPING_EVENT,
@@ -18,6 +19,9 @@ const MAX_PROGRESS_GAP_MS = 1_000;
 
 export const isLibraryClient = ({ handshake }: Socket): boolean =>
   handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
+
+export const acceptsItems = (socket: Socket): boolean =>
+  isLibraryClient(socket) && socket.handshake.auth['items'] === ITEMS_HANDSHAKE.items;
 
 /** @throws `PROTOCOL_MISMATCH` for a library client of another version */
 export function checkProtocol(socket: Socket): void {

@@ -58,8 +58,7 @@ const SERVER_EVENTS = {
     .describe('an event without an ack has failed, or a watch has ended'),
 } satisfies Record<PlainEvent, z.ZodType>;
 
-/** Only a library client receives `changes`. */
-type PlainEvent = Exclude<Parameters<WatchListener['emit']>[0], 'changes'>;
+type PlainEvent = Parameters<WatchListener['emit']>[0];
 
 export interface AsyncApi {
   readonly asyncapi: '3.0.0';

@@ -1,4 +1,4 @@
-import { createMatcher } from '../../model/base/wildcard-pattern.ts';
+import { PatternIndex } from '../../model/base/pattern-index.ts';
 import type { TopicMessage } from '../../contract/types/watch-and-topic-events.ts';
 import type { RumeurError } from '../../model/base/errors.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
@@ -11,6 +11,7 @@ import { SubscriberStalls } from './subscriber-stalls.ts';
 interface TopicListener {
   /** Returns `undefined` if no publisher may wait for this subscriber, as for a JWT, which may be hostile. */
   readonly getReader: () => Backlog | undefined;
+  /** All subscribers get the same object. */
   readonly onMessage: (message: TopicMessage) => void;
   /** This peer has missed messages. Their topics are unknown, so they may not match the subscription. */
   readonly onGap: () => void;
@@ -19,7 +20,7 @@ interface TopicListener {
 }
 
 interface Subscriber extends TopicListener {
-  readonly matches: (topic: string) => boolean;
+  readonly pattern: string;
   /** A `performance.now()` value. */
   readonly startedAt: number;
 }
@@ -33,6 +34,7 @@ export class PubSubService implements EngineListener {
   gaps = 0;
   readonly #engine: Engine;
   readonly #subscribers = new Set<Subscriber>();
+  #byPattern = new PatternIndex<Subscriber>();
   readonly #stalls = new SubscriberStalls();
   #refusal: RumeurError | undefined;
 
@@ -49,9 +51,9 @@ export class PubSubService implements EngineListener {
   async publish(topic: string, message: string): Promise<void> {
     const error = this.#engine.failure ?? this.#engine.writeRefusal;
     if (error) throw error;
-    await this.#engine.request({ kind: 'publish', topic, message });
+    await this.#engine.publish(topic, message);
     if (this.#stalls.isEmpty) return;
-    const subscribers = [...this.#subscribers].filter(({ matches }) => matches(topic));
+    const subscribers = [...this.#byPattern.match(topic)];
     const readers = subscribers.flatMap(({ getReader }) => getReader() ?? []);
     await Promise.all(readers.flatMap((reader) => this.#stalls.find(reader) ?? []));
   }
@@ -64,9 +66,13 @@ export class PubSubService implements EngineListener {
   subscribe(pattern: string, listener: TopicListener): () => void {
     if (this.#refusal) throw this.#refusal;
     checkWatchCount(this.#subscribers.size);
-    const subscriber = { ...listener, matches: createMatcher(pattern), startedAt: performance.now() };
+    const subscriber = { ...listener, pattern, startedAt: performance.now() };
     this.#subscribers.add(subscriber);
-    return () => this.#subscribers.delete(subscriber);
+    this.#byPattern.add(subscriber);
+    return () => {
+      this.#subscribers.delete(subscriber);
+      this.#byPattern.delete(subscriber);
+    };
   }
 
   /** Ends all subscriptions with `error`, and refuses new ones. */
@@ -74,6 +80,7 @@ export class PubSubService implements EngineListener {
     this.#refusal = error;
     for (const { onEnd } of this.#subscribers) onEnd(error);
     this.#subscribers.clear();
+    this.#byPattern = new PatternIndex();
   }
 
   #reportGap(lostAt: number): void {
@@ -85,9 +92,11 @@ export class PubSubService implements EngineListener {
   onDelivery(delivery: Delivery): void {
     if ('lostAt' in delivery) this.#reportGap(delivery.lostAt);
     if (!('topic' in delivery)) return;
-    for (const { matches, getReader, onMessage } of this.#subscribers) {
-      if (!matches(delivery.topic)) continue;
-      onMessage({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
+    const { topic, message, from } = delivery;
+    let event: TopicMessage | undefined;
+    for (const { getReader, onMessage } of this.#byPattern.match(topic)) {
+      event ??= { topic, message, from: this.#engine.inspector.identifyPeer(from) };
+      onMessage(event);
       const reader = getReader();
       if (reader) this.#stalls.update(reader);
     }

@@ -1,18 +1,12 @@
 import { nanoid } from 'nanoid';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.ts';
-import {
-  type RowChange,
-  type FeedBatch,
-  toFeedItems,
-  type TopicMessage,
-} from '../../contract/types/watch-and-topic-events.ts';
+import { type RowChange, type FeedBatch, toFeedItems } from '../../contract/types/watch-and-topic-events.ts';
 import type { StreamItem } from '../../contract/invoker.ts';
 import { formatStoredChange } from '../../contract/value-codec.ts';
 import { type Backlog, createOverflowError } from '../../plumbing/async/stream-buffer.ts';
 import type { Caller } from '../define-operation.ts';
 import { openFeed, type StreamService } from './routed-streams.ts';
 import { RoutedWatch } from './routed-watch.ts';
-import { splitItems } from './split-items.ts';
 import { unlessAborted } from '../../plumbing/async/abort.ts';
 import type { Options } from '../../contract/shared-options.ts';
 
@@ -34,10 +28,34 @@ type WatchClient = Caller<StreamService | 'pubsub'> & {
   readonly isLibrary?: boolean;
 };
 
+/** For the event that carries one item: the call that starts the stream, and the field with the user's value. */
+const ITEM_EVENTS = {
+  change: { call: 'watch', field: 'value' },
+  message: { call: 'subscribe', field: 'message' },
+} as const;
+
+type ItemEvent = keyof typeof ITEM_EVENTS;
+
+interface ItemSink {
+  /** Consecutive calls with the same `source` share one item. */
+  add<S extends object>(id: string, source: S, format: (source: S) => StreamItem): void;
+}
+
+/** The stream that receives an item. */
+interface Target {
+  readonly id: string;
+  readonly event: ItemEvent;
+  readonly raw: boolean;
+}
+
+const asItem = (source: object): StreamItem => source as StreamItem;
+
 /** Receives the events that the peer sends to one client. */
 export interface WatchListener {
   readonly backlog: Backlog;
-  emit(event: 'change' | 'changes' | 'message' | 'gap' | 'failed', body: object): void;
+  /** Present if the client accepts the items of several streams in one event. */
+  readonly items: ItemSink | undefined;
+  emit(event: ItemEvent | 'gap' | 'failed', body: object): void;
   /** Emits `failed` for an internal error. It also logs the error. */
   internalError(thrown: unknown, event: string, id: string): void;
 }
@@ -62,9 +80,10 @@ export class ConnectionWatches {
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
     const { isLibrary } = this.#client;
     return this.#add((id) => {
-      const sendMarker = (cursor: string): void => this.#listener.emit('change', { id, cursor });
+      const target: Target = { id, event: 'change', raw };
+      const sendMarker = (cursor: string): void => this.#send(target, { cursor }, asItem);
       const watch = new RoutedWatch(this.#client, { bucket, prefix }, since, {
-        onChange: (change) => this.#deliver(id, change, raw),
+        onChange: (change) => this.#deliver(target, change, formatStoredChange),
         onEnd: (error) => this.#fail(id, error),
         onMarker: isLibrary ? sendMarker : undefined,
       });
@@ -87,7 +106,7 @@ export class ConnectionWatches {
         const isCursor = since !== 'now' && since !== 'start';
         const { watch } = this.#client.services;
         const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
-        this.#listener.emit('change', { id, cursor });
+        this.#send({ id, event: 'change', raw: false }, { cursor }, asItem);
       }
       this.#sendFeed(id, feed, options, controller.signal).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
@@ -120,40 +139,25 @@ export class ConnectionWatches {
 
   #sendBatch(id: string, batch: FeedBatch, { raw = false, purpose }: Options): void {
     const format = purpose === 'cache' ? ({ key }: RowChange) => ({ key }) : formatStoredChange;
-    const all = toFeedItems(batch, format, purpose);
-    if (this.#client.isLibrary) {
-      for (const items of splitItems(all)) this.#listener.emit('changes', { id, items });
-    } else {
-      for (const item of all) this.#send(id, item, raw);
-    }
+    const target: Target = { id, event: 'change', raw };
+    for (const item of toFeedItems(batch, format, purpose)) this.#send(target, item, asItem);
   }
 
   /** Subscribes to the topics that match a pattern. */
   subscribe(pattern: string, raw: boolean): string {
     const { pubsub } = this.#client.services;
-    const startSubscription = (id: string) =>
-      pubsub.subscribe(pattern, {
-        onMessage: (event) => this.#deliverMessage(id, event, raw),
+    const startSubscription = (id: string) => {
+      const target: Target = { id, event: 'message', raw };
+      return pubsub.subscribe(pattern, {
+        onMessage: (message) => this.#deliver(target, message, asItem),
         getReader: () => (this.#client.auth.subjectGrants ? undefined : this.#listener.backlog),
         onGap: () => this.#listener.emit('gap', { id }),
         onEnd: (error) => this.#fail(id, error),
       });
+    };
     const id = this.#add(startSubscription);
-    if (this.#client.isLibrary) this.#listener.emit('message', { id });
+    if (this.#client.isLibrary) this.#send({ id, event: 'message', raw }, {}, asItem);
     return id;
-  }
-
-  #deliverMessage(id: string, { topic, message, from }: TopicMessage, raw: boolean): void {
-    if (this.#isOverflowing()) {
-      this.#overflow();
-      return;
-    }
-    try {
-      const decoded = this.#client.codec.decode(message, { raw });
-      this.#listener.emit('message', { id, topic, message: decoded, from });
-    } catch (thrown) {
-      this.#listener.internalError(thrown, 'subscribe', id);
-    }
   }
 
   /**
@@ -207,20 +211,27 @@ export class ConnectionWatches {
     for (const id of this.listIds()) this.stop(id);
   }
 
-  #deliver(id: string, change: RowChange, raw: boolean): void {
+  #deliver<S extends object>(target: Target, source: S, format: (source: S) => StreamItem): void {
     if (this.#isOverflowing()) this.#overflow();
-    else this.#send(id, formatStoredChange(change), raw);
+    else this.#send(target, source, format);
   }
 
-  #send(id: string, item: StreamItem, raw: boolean): void {
+  #send<S extends object>(target: Target, source: S, format: (source: S) => StreamItem): void {
+    const { items } = this.#listener;
     try {
-      const event: Record<string, unknown> = { id, ...item };
-      const { value } = item;
-      if (typeof value === 'string') event['value'] = this.#client.codec.decode(value, { raw });
-      this.#listener.emit('change', event);
+      if (items) items.add(target.id, source, format);
+      else this.#emitItem(target, format(source));
     } catch (thrown) {
-      this.#listener.internalError(thrown, 'watch', id);
+      this.#listener.internalError(thrown, ITEM_EVENTS[target.event].call, target.id);
     }
+  }
+
+  #emitItem({ id, event, raw }: Target, item: StreamItem): void {
+    const body: Record<string, unknown> = { id, ...item };
+    const { field } = ITEM_EVENTS[event];
+    const text = item[field];
+    if (typeof text === 'string') body[field] = this.#client.codec.decode(text, { raw });
+    this.#listener.emit(event, body);
   }
 
   #overflow(): void {

@@ -12,7 +12,7 @@ import { isRestart } from '../../model/outage-error.ts';
 import type { Caller } from '../define-operation.ts';
 import { isUnavailable, openFeed, pullFeed, type StreamScope, type StreamService } from './routed-streams.ts';
 import { toStoreKey } from './change-buffer.ts';
-import { WrittenChanges } from './written-changes.ts';
+import type { WrittenChanges } from './written-changes.ts';
 
 /** Building a cursor for every change would cost more than sending the change. */
 const CHANGES_PER_CURSOR = 1000;
@@ -72,13 +72,8 @@ export class RoutedWatch {
   }
 
   #watchCopy(): () => void {
-    const { engine, watch } = this.#caller.services;
-    if (this.#reader.onMarker) {
-      this.#unwritten = new WrittenChanges(
-        () => engine.whenWritten(),
-        (error) => this.#end(error),
-      );
-    }
+    const { watch } = this.#caller.services;
+    if (this.#reader.onMarker) this.#unwritten = watch.unwritten;
     return watch.watch(this.#scope.bucket, {
       prefix: this.#scope.prefix,
       listener: (change) => {
@@ -163,7 +158,7 @@ export class RoutedWatch {
     if (this.#unwritten) {
       this.#unwritten.hold(() => {
         if (!this.#isStopped) step();
-      });
+      }, this.#end);
     } else if (!this.#isStopped) {
       step();
     }
@@ -201,9 +196,9 @@ export class RoutedWatch {
     return this.#pulledCursor ?? this.#caller.services.watch.cursor(bucket, prefix, 'now', 'watch');
   }
 
-  #end(error: RumeurError): void {
+  readonly #end = (error: RumeurError): void => {
     if (this.#isStopped) return;
     this.stop();
     this.#reader.onEnd(error);
-  }
+  };
 }

@@ -20,6 +20,7 @@ import type { RetainResult } from '../../contract/types/options.ts';
 import { isDelete, readRowChange, toRemovalRow } from './row-change.ts';
 import type { VisibilitySource } from './visibility-changes.ts';
 import { createWatchEndedError, type Watcher, Watchers } from './watchers.ts';
+import { WrittenChanges } from './written-changes.ts';
 import { WriterTables } from './writer-tables.ts';
 import { withLiveHosts, type ReadClock, filterVisible } from '../../model/ttl.ts';
 import type { KvDependencies } from '../kv/engines/bucket-engine.ts';
@@ -47,6 +48,7 @@ const DELETES_PER_CURSOR = MAX_REMOVALS / 5;
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
  */
 export class WatchService implements EngineListener {
+  readonly unwritten = new WrittenChanges(() => this.#engine.whenWritten());
   readonly #engine: Engine;
   readonly #reads: ReaderProvider;
   readonly #ttl: TtlTracker;

@@ -1,7 +1,13 @@
 import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
 
+interface HeldEvent {
+  readonly send: () => void;
+  readonly onFailure: (error: RumeurError) => void;
+}
+
 /**
- * Holds the events of one watch until the writes that they report are in the log.
+ * Holds the events of watches until the writes that they report are in the log. All watches share one queue, so
+ * those of a connection receive each change together.
  *
  * A write is readable slightly earlier. If the process crashes in between, the write is lost, and a watch that
  * resumes after the restart has no change with which to take the value back. The limit on the disk backlog
@@ -9,22 +15,22 @@ import { type RumeurError, toRumeurError } from '../../model/base/errors.ts';
  */
 export class WrittenChanges {
   readonly #whenWritten: () => Promise<void>;
-  readonly #onFailure: (error: RumeurError) => void;
-  readonly #held: (() => void)[] = [];
+  readonly #held: HeldEvent[] = [];
   #isDraining = false;
 
-  /** @param onFailure called if the log fails. No event is sent after that, so it must end the watch. */
-  constructor(whenWritten: () => Promise<void>, onFailure: (error: RumeurError) => void) {
+  constructor(whenWritten: () => Promise<void>) {
     this.#whenWritten = whenWritten;
-    this.#onFailure = onFailure;
   }
 
-  /** Calls `send` after the earlier events, once all writes that are readable now are in the log. */
-  hold(send: () => void): void {
-    this.#held.push(send);
+  /**
+   * Calls `send` after the earlier events, once all writes that are readable now are in the log.
+   * @param onFailure called instead if the log fails, and also if `send` throws. It must end the watch.
+   */
+  hold(send: HeldEvent['send'], onFailure: HeldEvent['onFailure']): void {
+    this.#held.push({ send, onFailure });
     if (this.#isDraining) return;
     this.#isDraining = true;
-    this.#drain().catch((thrown: unknown) => this.#onFailure(toRumeurError(thrown)));
+    void this.#drain();
   }
 
   async #drain(): Promise<void> {
@@ -32,9 +38,23 @@ export class WrittenChanges {
     await Promise.resolve();
     while (this.#held.length > 0) {
       const events = this.#held.splice(0);
-      await this.#whenWritten();
-      for (const send of events) send();
+      try {
+        await this.#whenWritten();
+        for (const event of events) release(event);
+      } catch (thrown) {
+        // The failed log lacks the later writes too.
+        const lost = [...events, ...this.#held.splice(0)];
+        for (const { onFailure } of lost) onFailure(toRumeurError(thrown));
+      }
     }
     this.#isDraining = false;
+  }
+}
+
+function release({ send, onFailure }: HeldEvent): void {
+  try {
+    send();
+  } catch (thrown) {
+    onFailure(toRumeurError(thrown));
   }
 }

@@ -1,4 +1,4 @@
-import { LongInteger } from '../../../contract/long-integer.ts';
+import { MAX_COPIED_LENGTH } from '../../../contract/copy-parsed.ts';
 
 /** A value that an embedded peer has read more than once. */
 export interface ParsedValue {
@@ -9,8 +9,6 @@ export interface ParsedValue {
   readonly value: unknown;
 }
 
-/** Longer values are parsed on each read. The limit also bounds the depth of the recursion below. */
-const MAX_PARSED_LENGTH = 2048;
 /**
  * A full table starts over once it has refused this many values for each one that it holds. Evicting on every
  * miss would cost more than parsing, if the application reads more values than fit.
@@ -51,7 +49,7 @@ export class ParsedValues {
 
   /** Returns whether the table has taken the value. The caller must then pass on only copies of it. */
   offer(position: number, parsed: ParsedValue): boolean {
-    if (parsed.text.length > MAX_PARSED_LENGTH) return false;
+    if (parsed.text.length > MAX_COPIED_LENGTH) return false;
     const isFull = this.#refusals > 0;
     const bytes = isFull ? Infinity : ENTRY_BYTES + measureString(parsed.text) + this.#measure(parsed.value);
     if (this.bytes + bytes > this.#maxBytes) {
@@ -94,18 +92,4 @@ export class ParsedValues {
 function measureString(text: string): number {
   const bytesPerCharacter = TWO_BYTE_CHARACTER.test(text) ? 2 : 1;
   return STRING_BYTES + bytesPerCharacter * text.length;
-}
-
-/** Returns a deep copy of a result of `JSON.parse`. */
-export function copyParsed(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyParsed);
-  if (value instanceof LongInteger) return value;
-  // The spread makes `__proto__` an own property too, so the assignment below never sets a prototype.
-  const copy: Record<string, unknown> = { ...value };
-  for (const name of Object.keys(copy)) {
-    const item = copy[name];
-    if (typeof item === 'object') copy[name] = copyParsed(item);
-  }
-  return copy;
 }

@@ -3,7 +3,8 @@ import { getHeapStatistics } from 'node:v8';
 import { isBinaryText } from '../../../model/base/stored-value.ts';
 import { decodeValue } from '../../../contract/key-value-validation.ts';
 import type { WallClock } from '../../../model/ttl.ts';
-import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.ts';
+import { copyParsed } from '../../../contract/copy-parsed.ts';
+import { type ParsedValue, ParsedValues } from './parsed-values.ts';
 
 /** The fields of a row of the index. `START` counts all bytes since the allocation, so it never wraps. */
 const POSITION = 0;
