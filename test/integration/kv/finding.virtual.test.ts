@@ -139,6 +139,23 @@ test.each<CreateBucketOptions>([
   }
 });
 
+test('only the first scard of a set visits its members, whichever peer changes it', async () => {
+  const name = await create({ policy: 'set' });
+  const near = a.bucket(name);
+  const far = b.bucket(name);
+  await near.sadd('cards', ['a', 'b', 'c']);
+  expect(await near.scard('cards')).toBe(3);
+  await Promise.all([
+    near.sadd('cards', ['c', 'd']),
+    far.sadd('cards', ['d', 'e']),
+    far.srem('cards', ['a', 'z']),
+  ]);
+  await far.sadd('cards:2', 'other');
+  using scans = jest.spyOn(LogIndex.prototype, 'cells');
+  expect(await near.scard('cards')).toBe(4);
+  expect(scans.mock.calls.filter(([bucket]) => bucket.startsWith(name))).toEqual([]);
+});
+
 test('the members of an expired set of a leader bucket are gone', async () => {
   const sets = a.bucket(await create({ policy: 'leader' }));
   await sets.set('cards', ['a', 'a'], { ttlMs: 500 });

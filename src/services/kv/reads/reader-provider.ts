@@ -80,9 +80,10 @@ export class ReaderProvider {
     if (this.#state === this.#engine.state) this.#tagIndexes?.recordChanges(list);
   }
 
-  /** Frees the tag index of a dropped copy. */
+  /** Forgets the tag index and the sizes of the sets of a dropped copy. */
   forget(bucket: BucketName): void {
     this.#tagIndexes?.forget(bucket);
+    this.#reader?.setSizes.clear();
   }
 
   readonly findTagged: FindTagged = (bucket, tag, range) => this.#tagIndexes?.findCells(bucket, tag, range);

@@ -49,6 +49,7 @@ import { ParsedSets } from './parsed-sets.ts';
 import { countCells, type CountSlice, type CountTask, RunningCounts } from './running-counts.ts';
 import { hasTag } from '../tags/tag-index.ts';
 import { findMemberPrefix, SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
+import { SetSizes } from './set-sizes.ts';
 import { SnapshotView } from '../snapshots/snapshot-view.ts';
 import type { Policy } from '../../../model/policies/policy.ts';
 import type { BucketName } from '../../../model/base/ids.ts';
@@ -67,6 +68,7 @@ type FindError = (bucket?: BucketName) => RumeurError | undefined;
 /** Reads the store, and interprets each key's entries according to the bucket's policy. */
 export class Reader {
   readonly parsedSets = new ParsedSets();
+  readonly setSizes = new SetSizes();
   readonly #view: StoreView;
   readonly #sets = new SetReader((bucket, range) => this.#readRange(bucket.name, range));
   readonly #slicedReads = new SlicedReadRunner();
@@ -288,6 +290,7 @@ export class Reader {
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
     this.#counts.recordChanges(list);
+    this.setSizes.recordChanges(list);
     for (const [view, bucket] of this.#frozen) {
       if (bucket === list.bucket) {
         for (const change of list.changes) view.recordChange(change);
@@ -401,7 +404,10 @@ export class Reader {
     const prefix = findMemberPrefix(key);
     if (prefix === undefined) return 0;
     const countSlice = (rest: IndexRange) => countCells(this.#readRange(bucket.name, rest), hasPermanent);
-    return this.#runCount({ bucket: bucket.name, range: { prefix }, countSlice, isCounted: hasPermanent });
+    const task = { bucket: bucket.name, range: { prefix }, countSlice, isCounted: hasPermanent };
+    // A known size must not hide that the copy cannot be read.
+    this.completeView(bucket.name);
+    return this.setSizes.get(bucket.name, key, () => this.#runCount(task));
   }
 
   /** Counts the keys that `scan` lists. */
