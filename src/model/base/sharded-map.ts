@@ -21,7 +21,7 @@ const COPIES_PER_DELETE = 8;
 export class ShardedMap<V> {
   #shards = [new Map<string, V>()];
   #size = 0;
-  /** The number of deletes since a shard was last rebuilt. */
+  /** The deletes since a shard was last rebuilt whose room no new key has taken. */
   #deletes = 0;
   #nextRebuilt = 0;
 
@@ -37,7 +37,9 @@ export class ShardedMap<V> {
     const shard = this.#findShard(key);
     const before = shard.size;
     shard.set(key, value);
-    this.#size += shard.size - before;
+    const added = shard.size - before;
+    this.#size += added;
+    this.#deletes = Math.max(0, this.#deletes - added);
     const mustSplit = this.#shards.length === 1 && shard.size >= MAX_UNSHARDED;
     if (!mustSplit) return;
     this.#shards = Array.from({ length: SHARD_COUNT }, () => new Map<string, V>());

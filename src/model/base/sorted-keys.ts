@@ -3,6 +3,8 @@ import { lowerBound } from './collections.ts';
 import { toKeyBounds, type KeyBounds, type IndexRange } from './key-range.ts';
 
 const MAX_BLOCK_KEYS = 512;
+/** Up to this many new keys, a search for each is faster than sorting their block. */
+const MAX_SEARCHED_KEYS = 32;
 
 /** The faster native comparison gives UTF-8 order if one of two keys has no code unit from U+D800 on. */
 const isNativelyOrdered = (key: string): boolean => !/[\ud800-\uffff]/.test(key);
@@ -10,8 +12,10 @@ const isNativelyOrdered = (key: string): boolean => !/[\ud800-\uffff]/.test(key)
 interface Block {
   /** The lower bound of the keys in this block. */
   readonly from: string;
+  /** In order. */
   readonly keys: string[];
-  isSorted: boolean;
+  /** The keys that were added since the block was last sorted. */
+  added: string[];
 }
 
 /**
@@ -19,7 +23,7 @@ interface Block {
  * the right block. Each block is sorted lazily, when it is read or split.
  */
 export class SortedKeys {
-  readonly #blocks: Block[] = [{ from: '', keys: [], isSorted: true }];
+  readonly #blocks: Block[] = [{ from: '', keys: [], added: [] }];
   /** Caches the last block found, because consecutive keys often share a block. */
   #cachedIndex = 0;
   size = 0;
@@ -28,10 +32,9 @@ export class SortedKeys {
   add(key: string): void {
     const at = this.#findBlock(key);
     const block = this.#blocks[at] as Block;
-    block.isSorted = false;
     this.size++;
-    block.keys.push(key);
-    if (block.keys.length > MAX_BLOCK_KEYS) this.#split(at);
+    block.added.push(key);
+    if (countKeys(block) > MAX_BLOCK_KEYS) this.#split(at);
   }
 
   /** Like `add`, but slower, for a key that may be in the set already. Returns whether it was new. */
@@ -50,15 +53,15 @@ export class SortedKeys {
   #split(at: number): void {
     const block = this.#blocks[at] as Block;
     const keys = sortBlock(block).splice(MAX_BLOCK_KEYS / 2);
-    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isSorted: true });
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, added: [] });
   }
 
   /** Returns whether the key was in the set. */
   remove(key: string): boolean {
     const at = this.#findBlock(key);
-    const { keys } = this.#blocks[at] as Block;
-    const index = keys.indexOf(key);
-    if (index < 0) return false;
+    const keys = sortBlock(this.#blocks[at] as Block);
+    const index = findFirstAtLeast(keys, key);
+    if (keys[index] !== key) return false;
     keys.splice(index, 1);
     this.size--;
     if (keys.length === 0 && at > 0) this.#blocks.splice(at, 1);
@@ -113,10 +116,16 @@ function findFirstAtLeast(sorted: readonly string[], key: string): number {
   return lowerBound(sorted.length, (i) => compareUtf8(sorted[i] as string, key) >= 0);
 }
 
+const countKeys = ({ keys, added }: Block): number => keys.length + added.length;
+
 function sortBlock(block: Block): string[] {
-  if (block.isSorted) return block.keys;
-  if (block.keys.every(isNativelyOrdered)) block.keys.sort();
-  else block.keys.sort(compareUtf8);
-  block.isSorted = true;
-  return block.keys;
+  const { keys, added } = block;
+  if (added.length === 0) return keys;
+  block.added = [];
+  if (added.length <= MAX_SEARCHED_KEYS) {
+    for (const key of added) keys.splice(findFirstAtLeast(keys, key), 0, key);
+    return keys;
+  }
+  keys.push(...added);
+  return keys.every(isNativelyOrdered) ? keys.sort() : keys.sort(compareUtf8);
 }

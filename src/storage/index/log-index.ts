@@ -163,13 +163,15 @@ export class LogIndex implements StoreView {
 
   /** Adds the write in `slot` to the current writes of its key, replacing any write with the same version. */
   #addSibling(bucket: BucketIndex, key: string, slot: number, location: FrameLocation): void {
+    const former = toSlotList(bucket.slots.get(key));
     // Supersede the earlier copy of this write. Only another frame of its writer can hold one.
     const hasOtherFrames = !bucket.getOnlyFrame(location.frame.writerId);
-    if (hasOtherFrames) this.#removeVersion(bucket, key, this.#getDot(slot));
-    const others = toSlotList(bucket.slots.get(key));
+    const others = hasOtherFrames ? this.#supersedeVersion(bucket, key, former, this.#getDot(slot)) : former;
     const [first] = others;
     if (first === undefined) {
-      bucket.insert(key, slot);
+      // Compaction copies each write in this way, so the key must not leave the key order meanwhile.
+      if (former.length === 0) bucket.insert(key, slot);
+      else bucket.slots.set(key, slot);
       return;
     }
     const slots = this.#appendSlot(others, slot);
@@ -216,14 +218,21 @@ export class LogIndex implements StoreView {
   /** Removes the key's current write with this version, if there is one. */
   #removeVersion(bucket: BucketIndex, key: string, dot: Dot): void {
     const former = toSlotList(bucket.slots.get(key));
-    const at = this.#findVersion(bucket, former, dot);
-    if (at < 0) return;
-    this.#markSuperseded(bucket, key, former[at] as number);
-    const rest = former.toSpliced(at, 1);
-    this.#updateCachedCell(former, rest, (cell) => cell.filter((entry) => !isSameDot(entry, dot)));
+    const rest = this.#supersedeVersion(bucket, key, former, dot);
+    if (rest === former) return;
     if (rest.length > 1) bucket.slots.set(key, rest);
     else if (rest.length === 1) bucket.slots.set(key, rest[0] as number);
     else bucket.remove(key);
+  }
+
+  /** Returns the slots without that of this version. The caller must store them. */
+  #supersedeVersion(bucket: BucketIndex, key: string, slots: readonly number[], dot: Dot): readonly number[] {
+    const at = this.#findVersion(bucket, slots, dot);
+    if (at < 0) return slots;
+    this.#markSuperseded(bucket, key, slots[at] as number);
+    const rest = slots.toSpliced(at, 1);
+    this.#updateCachedCell(slots, rest, (cell) => cell.filter((entry) => !isSameDot(entry, dot)));
+    return rest;
   }
 
   /** Returns the index in `slots` of the write with this version, or -1. */
@@ -309,9 +318,11 @@ export class LogIndex implements StoreView {
     }
   }
 
-  /** Yields the frames of a segment. Works only for the oldest segment. */
-  *listFrames(segment: number): Iterable<FrameLocation> {
-    for (const location of this.#frames) {
+  /** Yields the frames of a segment, from the one at `fromSlot` on. Works only for the oldest segment. */
+  *listFrames(segment: number, fromSlot = 0): Iterable<FrameLocation> {
+    const from = lowerBound(this.#bases.length, (i) => (this.#bases[i] as number) >= fromSlot);
+    for (let i = from; i < this.#frames.length; i++) {
+      const location = this.#frames[i] as FrameLocation;
       if (location.segment !== segment) return;
       yield location;
     }

@@ -26,6 +26,8 @@ export class Compactor {
   readonly #index: LogIndex;
   readonly #limits: CompactionLimits;
   #budget = 0;
+  /** No earlier frame has a current write, so a step need not visit those again. */
+  #nextSlot = 0;
   /**
    * Whether compaction must continue without new writes, after a wipe or `startPurge`. A purge starts only if
    * its cost is in proportion to the bytes that it frees.
@@ -96,7 +98,8 @@ export class Compactor {
   next(segment: number): Frame[] | undefined {
     const copies = new FrameBuilder();
     let bytes = 0;
-    for (const location of this.#index.listFrames(segment)) {
+    for (const location of this.#index.listFrames(segment, this.#nextSlot)) {
+      if (bytes === 0) this.#nextSlot = location.base;
       if (location.currentCount === 0) continue;
       if (bytes >= TARGET_FRAME_BYTES) break;
       bytes += location.frame.length;
