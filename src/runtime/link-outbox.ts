@@ -3,7 +3,7 @@ import type { Transport } from '../net/transport.ts';
 import { bundleMessages, MAX_BUNDLE_BYTES } from '../protocol/bundles.ts';
 import type { Effects } from '../replica/core/inputs-and-effects.ts';
 
-/** A turn is busy if it has this many local writes. A caller that awaits each write never causes one. */
+/** A turn is busy if it writes this many keys. A caller that awaits the write of each key never causes one. */
 const BUSY_TURN_WRITES = 8;
 /** The peer is under load if a busy turn follows another within this time. */
 const LOAD_WINDOW_MS = 10;
@@ -58,7 +58,7 @@ export class LinkOutbox {
     isAwaited: boolean,
   ): void {
     if (sends.length === 0) return;
-    const writes = writeOutcomes?.length ?? 0;
+    const writes = countWrites(writeOutcomes);
     // A lone write has one push for each link, so there is nothing to bundle.
     if (writes === 1 && this.#waiting.size === 0) {
       for (const { link, bytes } of sends) this.#transport.send(link, bytes);
@@ -115,3 +115,7 @@ export class LinkOutbox {
     this.#timer = undefined;
   }
 }
+
+/** Each key of a batch counts. */
+const countWrites = (outcomes: Effects['writeOutcomes'] = []): number =>
+  outcomes.reduce((count, outcome) => count + (Array.isArray(outcome) ? Math.max(1, outcome.length) : 1), 0);

@@ -29,7 +29,7 @@ function createOutbox({ mayHold = true, isAwaited = false, protocol = 18 } = {})
     const sends = messages.map((bytes) => ({ link: 1 as LinkId, bytes }));
     outbox.send({ sends, writeOutcomes: Array.from({ length: writes }, () => []) }, Date.now(), isAwaited);
   };
-  return { sent, runTurn };
+  return { sent, runTurn, outbox };
 }
 
 test('the messages of a turn share a socket write', () => {
@@ -61,6 +61,16 @@ test('under load, pushes wait for the timer or for another message', () => {
   runTurn(32, B);
   runTurn(0, PING);
   expect(sent).toEqual([[B], [PING]]);
+});
+
+test('each key of a batch counts towards the load', () => {
+  const { sent, outbox } = createOutbox();
+  const results = Array.from({ length: 10 }, () => ({ found: false, cell: [] }));
+  for (const bytes of [A, B, A]) {
+    outbox.send({ sends: [{ link: 1 as LinkId, bytes }], writeOutcomes: [results] }, Date.now(), false);
+  }
+  jest.runAllTimers();
+  expect(sent).toEqual([[A], [B, A]]);
 });
 
 test('pushes stop waiting for a second if the writes stop whenever they wait', () => {
