@@ -288,6 +288,23 @@ test('a counter that is busy during the cut keeps its later increments, until a 
   expect(findInFiles(fixture.folder, email)).toEqual([]);
 });
 
+test.failing(
+  'no file keeps the erased amount of a counter that is incremented again during the cut',
+  async () => {
+    const points = { bucket: 'points' };
+    const { office, shop, cut, heal } = await openPair();
+    await cut();
+    await shop.incr('zoe', 71_717_171, points);
+    await tick();
+    await office.clear({ ...points, prefix: 'zoe' });
+    await tick();
+    await shop.incr('zoe', 1, points);
+    await heal();
+    for (const peer of [shop, office]) await peer.compact();
+    expect(findInFiles(fixture.folder, '71717171')).toEqual([]);
+  },
+);
+
 /** Cuts the record of the clean stop, as a power cut does. The next start takes a new writer id. */
 function tearLog(dataDir: string): void {
   const segments = readdirSync(dataDir).filter((name) => name.endsWith('.log'));
