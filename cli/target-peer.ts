@@ -78,7 +78,7 @@ function shortenPath(path: string, cwd: string): string {
 }
 
 const MAX_LIMITS: ValueLimits = { valueBytes: 8_388_608, valueDepth: 1024 };
-const DEFAULT_LIMITS: ValueLimits = { valueBytes: 1_048_576, valueDepth: 256 };
+const DEFAULT_LIMITS: ValueLimits = { valueBytes: 8_388_608, valueDepth: 256 };
 
 /** Resolves a peer given as a URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export function resolveUrlTarget(url: string): TargetPeer {

@@ -25,7 +25,7 @@ const LOOKS_LIKE_JSON = /^\s*[{[].*[}\]]\s*$/s;
 export const command: CommandModule = {
   usage: {
     arguments: [
-      ['<key>', 'the key, 1 to 1024 bytes of UTF-8'],
+      ['<key>', 'the key, 1 to 8192 bytes of UTF-8'],
       ['[value]', 'the value; - reads it from stdin'],
     ],
     options: [

@@ -60,7 +60,7 @@ export function createSecondaryStorage(db, { bucket: name = 'auth' } = {}) {
 }
 
 /**
- * Better Auth builds keys from the paths and tokens of requests, and Rumeur rejects a key above 1 KiB.
+ * Better Auth builds keys from the paths and tokens of requests, and Rumeur rejects a key above 8 KiB.
  * @param {string} key
  */
 function toStoredKey(key) {

@@ -307,7 +307,7 @@ export interface ConfigInput {
   /** Resource limits. */
   readonly limits?:
     | {
-        /** Maximum value size, in bytes of JSON text. A binary value may be up to three quarters of this. Default: `1048576`. */
+        /** Maximum value size, in bytes of JSON text. A binary value may be up to three quarters of this. Default: `8388608`. */
         readonly valueBytes?: number | undefined;
         /** Maximum nesting depth of arrays and objects in a value. Default: `256`. */
         readonly valueDepth?: number | undefined;
@@ -315,7 +315,7 @@ export interface ConfigInput {
         readonly links?: number | undefined;
         /** Maximum number of connected Socket.IO clients. Default: `1000`. */
         readonly clients?: number | undefined;
-        /** Maximum number of watches per client. Default: `1000`. */
+        /** Maximum number of watches and subscriptions per client. Default: `10000`. */
         readonly watchesPerClient?: number | undefined;
         /** Secure peers only: maximum number of connections per IP address. Trusted proxies are exempt. Default: `256`. */
         readonly connectionsPerAddress?: number | undefined;

@@ -229,11 +229,15 @@ const limits = section(
       1,
       8_388_608,
       'Maximum value size, in bytes of JSON text. A binary value may be up to three quarters of this.',
-    ).default(1_048_576),
+    ).default(8_388_608),
     valueDepth: integerField(1, 1024, 'Maximum nesting depth of arrays and objects in a value.').default(256),
     links: integerField(1, 1024, 'Maximum number of links to other peers.').default(256),
     clients: integerField(1, 1_000_000, 'Maximum number of connected Socket.IO clients.').default(1000),
-    watchesPerClient: integerField(1, 1_000_000, 'Maximum number of watches per client.').default(1000),
+    watchesPerClient: integerField(
+      1,
+      1_000_000,
+      'Maximum number of watches and subscriptions per client.',
+    ).default(10_000),
     connectionsPerAddress: integerField(
       1,
       1_000_000,

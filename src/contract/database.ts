@@ -91,7 +91,7 @@ export interface KeyReader {
   /** Returns whether a key has a value, without reading that value. @throws the errors of `get` */
   has(key: string, options?: ReadOptions): Promise<boolean>;
   /**
-   * Reads up to 1,000 keys atomically. Returns their values in the same order, with `undefined` for a missing
+   * Reads up to 25,000 keys atomically. Returns their values in the same order, with `undefined` for a missing
    * key. In a sharded bucket, the read is atomic only within each shard.
    * @throws the errors of `get`; `TOO_LARGE` if several values total more than 8 MiB
    */
@@ -163,7 +163,7 @@ export interface KeyValueStore extends KeyReader {
    */
   getOrSet<T>(key: string, load: Loader<T>, options?: GetOrSetOptions): Promise<AfterJson<T>>;
   /**
-   * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
+   * Writes up to 25,000 values in one commit, and returns one result for each. The batch is atomic at every
    * peer (docs/guides/transactions.md).
    * @throws the errors of `set`, and `TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md);
    *   `CROSS_SHARD` if the keys are in several shards
@@ -173,7 +173,7 @@ export interface KeyValueStore extends KeyReader {
     options?: BucketOption & CommitOptions & ConditionOption,
   ): Promise<SetResult[]>;
   /**
-   * Writes and deletes up to 1,000 keys in one commit, and returns one result for each. If one condition
+   * Writes and deletes up to 25,000 keys in one commit, and returns one result for each. If one condition
    * fails, nothing is written. The batch is atomic at every peer, except for deletes
    * of whole sets.
    * @throws the errors of `setMany`
@@ -241,7 +241,7 @@ export interface KeyValueStore extends KeyReader {
     options?: BucketOption & IncrementOptions & ConditionOption,
   ): Promise<IncrementResult>;
   /**
-   * Adds up to 1,000 members to a set in a bucket with the policy `set` or `leader`.
+   * Adds up to 25,000 members to a set in a bucket with the policy `set` or `leader`.
    * @returns the number of members that were new
    * @throws the errors of `set`
    */

@@ -37,7 +37,7 @@ const CLOSE_BRACE = 125;
  * Validates a key.
  * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID` if it is empty, too long or malformed
  */
-export function checkKey(key: unknown): asserts key is string {
+export function checkKey(key: unknown, maxBytes = MAX_KEY_BYTES): asserts key is string {
   checkString(key, 'a key');
   if (key === '') throw new RumeurError('KEY_INVALID', 'key must not be empty');
   if (isInternalRecordKey(key)) {
@@ -45,40 +45,40 @@ export function checkKey(key: unknown): asserts key is string {
       hint: 'that prefix is reserved for idempotency records; choose another key',
     });
   }
-  checkKeyPart(key, 'the key');
+  checkKeyPart(key, 'the key', maxBytes);
 }
 
 /** Validates a part of a key, such as a prefix. Unlike a key, it may be empty. */
-export function checkKeyPart(text: unknown, what: string): asserts text is string {
+export function checkKeyPart(text: unknown, what: string, maxBytes = MAX_KEY_BYTES): asserts text is string {
   checkString(text, what);
   if (!text.isWellFormed()) {
     throw new RumeurError('KEY_INVALID', `${what} contains an unpaired surrogate`, {
       hint: 'check for a string that was split inside a character',
     });
   }
-  const bytes = measureUtf8(text, MAX_KEY_BYTES);
-  if (bytes > MAX_KEY_BYTES) {
-    const message = `${what} is ${bytes} bytes of UTF-8; the limit is ${MAX_KEY_BYTES}`;
+  const bytes = measureUtf8(text, maxBytes);
+  if (bytes > maxBytes) {
+    const message = `${what} is ${bytes} bytes of UTF-8; the limit is ${maxBytes}`;
     throw new RumeurError('KEY_INVALID', message, {
       hint: 'shorten it',
     });
   }
 }
 
-/** Converts an iterable of up to 1,000 items to an array. @throws `ARGUMENT_INVALID` */
-export function parseList<T>(items: Iterable<T>, what: string): T[];
-export function parseList(items: unknown, what: string): unknown[];
-export function parseList(items: unknown, what: string): unknown[] {
+/** Converts an iterable to an array. @throws `ARGUMENT_INVALID`, `TOO_LARGE` */
+export function parseList<T>(items: Iterable<T>, what: string, maxItems?: number): T[];
+export function parseList(items: unknown, what: string, maxItems?: number): unknown[];
+export function parseList(items: unknown, what: string, maxItems = MAX_LIST): unknown[] {
   if (typeof items !== 'object' || items === null || !(Symbol.iterator in items)) {
     throw invalidArgument(`expected a list of ${what}, not ${describeType(items)}`);
   }
   const list: unknown[] = [];
   for (const item of items as Iterable<unknown>) {
-    if (list.length >= MAX_LIST) {
+    if (list.length >= maxItems) {
       // Another iterable may be endless.
       const count = Array.isArray(items) ? items.length : (items as Partial<Set<unknown>>).size;
       const found = count === undefined ? '' : `, not ${count}`;
-      throw new RumeurError('TOO_LARGE', `at most ${MAX_LIST} ${what} are allowed in one call${found}`, {
+      throw new RumeurError('TOO_LARGE', `at most ${maxItems} ${what} are allowed in one call${found}`, {
         hint: 'split the list across several calls',
       });
     }

@@ -8,11 +8,7 @@ export const MAX_PAGE_ROWS = 10_000;
  */
 export const MAX_PAGE_BYTES = 8 * 2 ** 20;
 export { MAX_TTL_MS } from '../model/base/time-units.ts';
-/**
- * The maximum number of items in a list argument, such as a batch. Processing a list of this size blocks the
- * event loop for a few milliseconds.
- */
-export const MAX_LIST = 1000;
+export { MAX_LIST } from '../model/base/list-limits.ts';
 /** A metrics sample or a node summary lists at most this many lagging or unreachable peers. */
 export const MAX_LISTED_PEERS = 16;
 /** A peer is reported as lagging once it has been missing a write for this long. */

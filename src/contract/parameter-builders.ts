@@ -31,6 +31,8 @@ export interface Option<T = unknown> extends Parameter<T> {
   readonly destructive?: true;
   /** Over HTTP one query parameter may hold several items, separated by commas. */
   readonly commaSeparated?: true;
+  /** Describes a limit that JSON Schema cannot express, for the error message. */
+  readonly furtherLimit?: string;
 }
 
 export type OptionSet = Readonly<Record<string, Option>>;
@@ -79,7 +81,7 @@ function memoize<T>(build: () => T): () => T {
 export const defineOption = <T>(
   description: string,
   schema: () => z.ZodType<T>,
-  more?: Pick<Option, 'example' | 'destructive' | 'commaSeparated'>,
+  more?: Pick<Option, 'example' | 'destructive' | 'commaSeparated' | 'furtherLimit'>,
 ): Option<T> => ({ description, schema: memoize(schema), ...more });
 
 export const textOption = (description: string, example?: string): Option<string> =>
@@ -165,9 +167,8 @@ export function checkOption(
   }
   if (accepts(option, value)) return;
   const schema = toJsonSchema(option);
-  throw createError(
-    `option "${name}" must be ${describeSchema(schema)}, not ${describeValue(schema, value)}`,
-  );
+  const expected = [describeSchema(schema), option.furtherLimit].filter(Boolean).join(', ');
+  throw createError(`option "${name}" must be ${expected}, not ${describeValue(schema, value)}`);
 }
 
 /** The part of JSON Schema that parameters and the reference page use. */
@@ -246,7 +247,7 @@ const describeLength = ({ length }: string): string => `a string of ${length} ch
 function describeList(items: readonly unknown[], maxLength: number | undefined): string {
   if (maxLength === undefined) return describeType(items);
   const index = items.findIndex((item) => typeof item !== 'string' || item === '' || item.length > maxLength);
-  if (index < 0) return describeType(items);
+  if (index < 0) return `a list of ${JSON.stringify(items).length} characters`;
   const item = items[index];
   return `a list whose item ${index} is ${typeof item === 'string' ? describeLength(item) : describeType(item)}`;
 }

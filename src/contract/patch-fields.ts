@@ -8,6 +8,7 @@ import {
 } from '../model/base/json-text.ts';
 import { isRecord } from '../model/base/is-json.ts';
 import type { FieldChange } from '../model/write-op.ts';
+import { checkFieldCount } from '../model/base/check-field-count.ts';
 
 const MAX_QUOTED_FIELD_LENGTH = 64;
 
@@ -20,6 +21,7 @@ export const quoteField = (name: string): string => JSON.stringify(name.slice(0,
  */
 export function listFieldChanges(fields: string, remove: readonly string[] = []): FieldChange[] {
   if (!fields.startsWith('{')) throw createFieldsError(describeJsonType(fields));
+  checkFieldCount('patch', fields);
   const changes = new Map<string, string | null>(listProperties(fields));
   for (const name of remove) {
     if (changes.get(name)) {

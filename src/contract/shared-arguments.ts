@@ -174,7 +174,7 @@ export function checkSetMember(member: unknown): asserts member is string {
   checkKeyPart(member, 'the member');
 }
 
-/** Parses one member, or a list of up to 1,000, into a list. @throws the errors of `checkSetMember` */
+/** Parses one member, or several, into a list. @throws the errors of `checkSetMember` */
 function parseSetMembers(input: unknown): string[] {
   const list = typeof input === 'object' ? parseList(input, 'members') : [input];
   return list.map((member) => {
@@ -192,7 +192,7 @@ type ProblemOrParser<T> = string | (() => T);
 /**
  * Parses the argument of `setMany`.
  * @param parseOp validates a key and its value
- * @throws `ARGUMENT_INVALID` unless `input` is a list of up to 1,000 pairs; the errors of `parseOp`
+ * @throws `ARGUMENT_INVALID` unless `input` is a list of pairs; the errors of `parseOp`
  */
 const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
   parseItems(input, '[key, value] pairs', 'pair', (pair): ProblemOrParser<T> => {

@@ -1,6 +1,7 @@
 /* Options that are shared by several features, or that the transports or the authorizer need to read. */
 import * as z from 'zod';
 import { DEFAULT_BUCKET } from '../model/base/ids.ts';
+import { MAX_TAGS, MAX_TAGS_LENGTH } from '../model/base/list-limits.ts';
 import { MAX_ACKS } from '../model/base/acks.ts';
 import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TIMER_MS } from './limits.ts';
 import {
@@ -16,7 +17,6 @@ import {
 /** The maximum length of a lease, a grant, an idempotency key or a tag. */
 const MAX_TEXT_LENGTH = 255;
 const MAX_GRANTS = 64;
-const MAX_TAGS = 16;
 
 export const OPTIONS = {
   bucket: textOption('the bucket to use; default: `default`, or a leader bucket for locks and voters'),
@@ -107,8 +107,12 @@ export const OPTIONS = {
   ),
   tags: defineOption<readonly string[]>(
     'tags for invalidating several values together; over HTTP, separate them with commas',
-    () => z.array(boundedString(MAX_TEXT_LENGTH)).max(MAX_TAGS),
-    { commaSeparated: true },
+    () =>
+      z
+        .array(boundedString(MAX_TEXT_LENGTH))
+        .max(MAX_TAGS)
+        .refine((tags) => JSON.stringify(tags).length <= MAX_TAGS_LENGTH),
+    { commaSeparated: true, furtherLimit: `with at most ${MAX_TAGS_LENGTH} characters as JSON` },
   ),
   tag: defineOption('only values that were written with this tag', () => boundedString(MAX_TEXT_LENGTH), {
     example: 'user:7',

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.ts';
 import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.ts';
 import type { OpResultRow, LeaderCommand, CommandResult } from '../model/consensus/leader-command-types.ts';
+import { MAX_LIST, MAX_TAGS } from '../model/base/list-limits.ts';
 import type { LockMode } from '../model/consensus/lock-info.ts';
 import { isStoredName } from '../model/placement/stored-names.ts';
 import {
@@ -18,10 +19,6 @@ import { bytes, type Field, MalformedMessage } from './codec/fields.ts';
 import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.ts';
 
 /* Commands for a leader and their responses are sent as JSON. The schemas are built on first use. */
-
-/** The maximum number of ops in a transaction, and the maximum number of set members in one op. */
-const MAX_LIST_LENGTH = 1000;
-const MAX_TAGS = 16;
 
 const asJson = <T>(label: string, schema: z.ZodType<T>): Field<T> => ({
   write: (value, to) => to.push(Buffer.from(JSON.stringify(value))),
@@ -61,7 +58,7 @@ export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
   const number = z.number().exactOptional();
   return boundedList(
     z.object({ found: z.boolean(), version: text, timestamp: text, sum: number, expiresAt: number }),
-    MAX_LIST_LENGTH,
+    MAX_LIST,
   );
 }
 
@@ -147,7 +144,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
     z.object({ ...commonFields, touch: z.literal(true), expiresAt }),
     z.object({
       ...commonFields,
-      members: boundedList(shortString, MAX_LIST_LENGTH),
+      members: boundedList(shortString, MAX_LIST),
       areIn: z.boolean(),
       expiresAt,
     }),
@@ -155,8 +152,8 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
   const lock = { name: shortString, id: shortString };
   const mode = createLockModeSchema();
   const plain = z.discriminatedUnion('do', [
-    z.object({ do: z.literal('write'), ops: boundedList(op, MAX_LIST_LENGTH), leaderOnlyAck: z.boolean() }),
-    z.object({ do: z.literal('read'), keys: boundedList(shortString, MAX_LIST_LENGTH).exactOptional() }),
+    z.object({ do: z.literal('write'), ops: boundedList(op, MAX_LIST), leaderOnlyAck: z.boolean() }),
+    z.object({ do: z.literal('read'), keys: boundedList(shortString, MAX_LIST).exactOptional() }),
     z.object({
       do: z.literal('lock'),
       ...lock,
@@ -198,7 +195,7 @@ export function createResponseSchema(): z.ZodType<CommandResponse> {
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     verdict: createVerdictSchema().exactOptional(),
     replayOf: text,
-    decisions: boundedList(z.string(), MAX_LIST_LENGTH).exactOptional(),
+    decisions: boundedList(z.string(), MAX_LIST).exactOptional(),
     isPaused: z.boolean().exactOptional(),
     prepareIndex: number,
     isCommitted: z.boolean().exactOptional(),

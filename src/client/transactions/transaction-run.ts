@@ -1,7 +1,7 @@
 /** The read set and the write buffer of one run of a `transaction` callback. */
 import { describeType } from '../../plumbing/describe-type.ts';
 import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.ts';
-import { MAX_LIST } from '../../contract/limits.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../model/transactions/transaction-types.ts';
 import type { Transaction } from '../../contract/types/transaction-builders.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
@@ -156,10 +156,14 @@ export class TransactionRun {
   }
 
   #checkRoom(): void {
-    if (this.#reads.size + this.#writes.size < MAX_LIST) return;
-    throw new RumeurError('TOO_LARGE', `a transaction may have at most ${MAX_LIST} reads and writes`, {
-      hint: 'split the work into several transactions',
-    });
+    if (this.#reads.size + this.#writes.size < MAX_TRANSACTION_ITEMS) return;
+    throw new RumeurError(
+      'TOO_LARGE',
+      `a transaction may have at most ${MAX_TRANSACTION_ITEMS} reads and writes`,
+      {
+        hint: 'split the work into several transactions',
+      },
+    );
   }
 }
 

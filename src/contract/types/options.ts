@@ -77,7 +77,7 @@ export interface WriteOptions extends BucketOption, CommitOptions, ConditionOpti
    * on.
    */
   readonly ttlMs?: number | 'never' | undefined;
-  /** Up to 16 tags for invalidating several values together. Requires the policy `lww`, `record` or `leader`. */
+  /** Up to 1,000 tags, with 16,384 characters as JSON, for invalidating several values together. Requires the policy `lww`, `record` or `leader`. */
   readonly tags?: readonly string[] | undefined;
 }
 
@@ -96,7 +96,7 @@ export type Loader<T> = (context: { readonly signal: AbortSignal }) => T | Promi
 /** The options of `patch`. */
 export interface PatchOptions<Name extends string = string>
   extends BucketOption, CommitOptions, ConditionOption, Pick<WriteOptions, 'ifVersion'> {
-  /** Up to 1,000 names of top-level fields to remove. A name that the object lacks is ignored. */
+  /** Up to 25,000 names of top-level fields to remove. A name that the object lacks is ignored. */
   readonly remove?: readonly Name[] | undefined;
 }
 

@@ -10,7 +10,6 @@
  */
 import { hash } from 'node:crypto';
 import type { Bucket } from '../../contract/database.ts';
-import { MAX_LIST } from '../../contract/limits.ts';
 import { hasCode } from '../stores/has-code.ts';
 
 /** Next.js serves a `stale` entry while it renders a new one. It never serves an `expired` entry. */
@@ -38,6 +37,7 @@ const MIN_STEP_MS = 1000;
 /** A revalidation of a tag has two or three records. */
 const MAX_UNSENT_RECORDS = 20_000;
 const MAX_CONCURRENT_WRITES = 100;
+const MAX_KEYS_PER_READ = 1000;
 /** Every entry has this tag. */
 const ALL_ENTRIES_TAG = '\0all';
 
@@ -111,7 +111,7 @@ export class Revalidations {
   /** Returns the keys whose record, stored or unsent, applies to a render that started at `startedAt`. */
   async #filterApplied(bucket: Bucket<unknown>, keys: string[], startedAt: number): Promise<Set<string>> {
     const applied = new Set(keys.filter((key) => applies(this.#unsent.get(key), startedAt)));
-    for (const group of split(keys, MAX_LIST)) {
+    for (const group of split(keys, MAX_KEYS_PER_READ)) {
       const stored = await bucket.getMany(group.map((key) => this.#prefix + key));
       for (const [index, key] of group.entries()) {
         if (applies(stored[index], startedAt)) applied.add(key);

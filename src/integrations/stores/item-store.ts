@@ -1,16 +1,16 @@
 /**
  * The items of Keyv and unstorage: values under keys of any length, all below one prefix of a bucket.
  *
- * Applications build these keys from URLs and tokens. A key that the database would reject is stored as its
+ * Applications build these keys from URLs and tokens. A key that is malformed or above 1 KiB is stored as its
  * head and a hash. The head keeps it in the range of its prefix, and its value includes the whole key, for listings.
  */
-import { MAX_LIST } from '../../contract/limits.ts';
-import { MAX_KEY_BYTES } from '../../model/base/ids.ts';
+import { MAX_SHORT_KEY_BYTES } from '../../model/base/ids.ts';
 import { hashId } from './conversions.ts';
 import type { StoreBucket } from './store-bucket.ts';
 
-/** At three bytes for each character, the head and the hash fit in `MAX_KEY_BYTES`. */
+/** At three bytes for each character, the head and the hash fit in `MAX_SHORT_KEY_BYTES`. */
 const MAX_HEAD_LENGTH = 320;
+const MAX_CONCURRENT_DELETES = 1000;
 /** Matches the result of `hashId`. */
 const HASH_SUFFIX = /#[\w-]{43}$/;
 const FROM_UNPAIRED_SURROGATE = /\p{Surrogate}.*/su;
@@ -61,8 +61,8 @@ export class ItemStore {
 
   /** Uses no batch, because the keys may be in several shards. */
   async deleteMany(keys: readonly string[]): Promise<void> {
-    for (let start = 0; start < keys.length; start += MAX_LIST) {
-      const page = keys.slice(start, start + MAX_LIST);
+    for (let start = 0; start < keys.length; start += MAX_CONCURRENT_DELETES) {
+      const page = keys.slice(start, start + MAX_CONCURRENT_DELETES);
       await Promise.all(page.map((key) => this.delete(key)));
     }
   }
@@ -100,7 +100,7 @@ export class ItemStore {
 
   toStoredKey(key: string): string {
     const fullKey = this.#prefix + key;
-    const isValid = fullKey.isWellFormed() && Buffer.byteLength(fullKey) <= MAX_KEY_BYTES;
+    const isValid = fullKey.isWellFormed() && Buffer.byteLength(fullKey) <= MAX_SHORT_KEY_BYTES;
     // A key that looks hashed is hashed too, so that it cannot name the item of another key.
     if (isValid && !isHashed(fullKey)) return fullKey;
     return getHead(fullKey) + hashId(fullKey);

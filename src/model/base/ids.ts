@@ -29,7 +29,9 @@ export const isBucketName = (text: unknown): text is BucketName =>
   typeof text === 'string' && BUCKET.test(text);
 
 /** The maximum size of a key, in UTF-8 bytes. */
-export const MAX_KEY_BYTES = 1024;
+export const MAX_KEY_BYTES = 8192;
+/** The maximum size of a topic, and of a key in protocol 18, in UTF-8 bytes. */
+export const MAX_SHORT_KEY_BYTES = 1024;
 
 /** The internal bucket that stores the records of the trust store, keyed by their digests. */
 export const TRUST_BUCKET = 'rumeur-trust' as BucketName;

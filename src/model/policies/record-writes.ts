@@ -1,4 +1,5 @@
 /* Computes the record that a local write leaves. Each change gets a time after that of what it replaces. */
+import { checkFieldCount } from '../base/check-field-count.ts';
 import { RumeurError } from '../base/errors.ts';
 import { compactJson, describeJsonType, listProperties } from '../base/json-text.ts';
 import { buildMeta } from '../entry-metadata.ts';
@@ -28,7 +29,10 @@ export function toChanges(key: string, fields: readonly FieldChange[]): Changes 
 
 /** @throws RumeurError `VALUE_INVALID` */
 export function parseObject(key: string, json: string): Changes {
-  if (json.startsWith('{')) return toChanges(key, listProperties(json));
+  if (json.startsWith('{')) {
+    checkFieldCount('record', json);
+    return toChanges(key, listProperties(json));
+  }
   throw new RumeurError(
     'VALUE_INVALID',
     `cannot set '${key}' to ${describeJsonType(json)}: a bucket with the policy "record" stores only objects`,

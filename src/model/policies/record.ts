@@ -50,6 +50,7 @@ import {
   touchRecord,
 } from './record-writes.ts';
 import { mergeCell, readStates, resolveRecord } from './resolve-record.ts';
+import { checkFieldCount } from '../base/check-field-count.ts';
 
 const MAX_BYTES_PER_CHARACTER = 3;
 
@@ -195,6 +196,7 @@ function preparePatch(write: RecordWrite, op: PatchOp): WriteContent {
   if (mayExceedLimit && measureValueBytes(after.json) > measureValueBytes(before.json)) {
     checkPatchedSize(op, after.json);
   }
+  if (after.json.length > before.json.length) checkFieldCount('record', after.json);
   return encode(write, after);
 }
 

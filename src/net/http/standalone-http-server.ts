@@ -28,15 +28,16 @@ export interface StandaloneHttpServerOptions
 const DEFAULT_MAX_CONNECTIONS = 1200;
 const CLOSE_GRACE_MS = 300;
 const HEADERS_TIMEOUT_MS = 10_000;
-/** Enough for 5 MiB on the thinnest supported link. `requireBodyProgress` ends a stalled request much sooner. */
-const REQUEST_TIMEOUT_MS = 900_000;
+/** Enough for 17 MiB on the thinnest supported link. `requireBodyProgress` ends a stalled request much sooner. */
+const REQUEST_TIMEOUT_MS = 2_400_000;
 /**
  * The keep-alive timeout. It must exceed the idle timeout of load balancers, which is 60 s for most and 600 s
  * for Google Cloud. If the peer closed the connection first, a request sent at that moment would fail with
  * 502.
  */
 const KEEP_ALIVE_MS = 620_000;
-const MAX_HEADER_BYTES = 16_384;
+/** The URL counts too. Percent-encoding can triple the longest key, and a listing names two keys. */
+const MAX_HEADER_BYTES = 65_536;
 
 const ADDRESS_LIMITED: ErrorBody = {
   code: 'RATE_LIMITED',

@@ -12,7 +12,7 @@ import type { GroupContext } from './group-context.ts';
 import type { LeaderRecord } from './system-keys.ts';
 
 /** A correct leader stays well below this, because it pauses once it has exceeded `MAX_UNCOMMITTED_BYTES`. */
-const MAX_BUFFERED_BYTES = 4 * MAX_TRANSACTION_BYTES;
+const MAX_BUFFERED_BYTES = 2 * MAX_TRANSACTION_BYTES;
 
 /**
  * The follower role for one term. The follower buffers the leader's uncommitted entries in memory, and

@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.ts';
 import type { Entry } from '../../model/entry.ts';
 import { formatMeta } from '../../model/entry-metadata.ts';
+import { MAX_BATCH_BYTES } from '../../protocol/limits.ts';
 
 /**
  * The leader pauses new proposals while this many bytes are uncommitted. The limit is small because
@@ -10,8 +11,9 @@ import { formatMeta } from '../../model/entry-metadata.ts';
  */
 export const MAX_UNCOMMITTED_BYTES = 2 ** 19;
 /** The maximum size of one transaction. Uncommitted data may exceed its limit by one transaction. */
-export const MAX_TRANSACTION_BYTES = 4 * 2 ** 20;
-export const MAX_CONSENSUS_VALUE_BYTES = 2 ** 20;
+export const MAX_TRANSACTION_BYTES = MAX_BATCH_BYTES;
+/** The maximum size of a prepare record. Its commit must not fail, so it stays far below `MAX_TRANSACTION_BYTES`. */
+export const MAX_PREPARED_PART_BYTES = 2 ** 20;
 /**
  * The overhead added to the estimated size of every write. Because of this overhead, the limit on uncommitted
  * bytes also caps the number of uncommitted writes. That cap ensures that all uncommitted writes fit in one

@@ -6,6 +6,7 @@
 import { RumeurError } from '../../model/base/errors.ts';
 import type { PeerId } from '../../model/base/ids.ts';
 import { PROTOCOL_MAX } from '../../protocol/limits.ts';
+import { isLongKey } from '../../protocol/protocol-18-limits.ts';
 import { findLink, type ReplicaCore } from './replica-core.ts';
 
 export interface OutdatedPeer {
@@ -32,11 +33,24 @@ export function findOutdatedPeer(core: ReplicaCore): OutdatedPeer | undefined {
  * @throws RumeurError `INVALID_STATE` while a peer of the cluster lacks the newest protocol
  */
 export function requireUpgradedCluster(core: ReplicaCore, feature: string): void {
+  const error = findUpgradeError(core, feature);
+  if (error) throw error;
+}
+
+/** Returns the error of `requireUpgradedCluster`. @param feature `undefined` if the caller uses no new feature */
+export function findUpgradeError(core: ReplicaCore, feature: string | undefined): RumeurError | undefined {
+  if (feature === undefined) return undefined;
   const peer = findOutdatedPeer(core);
-  if (!peer) return;
+  if (!peer) return undefined;
   const message = `${feature} needs Rumeur 0.2 on every peer, but '${peer.name}' was last seen with 0.1`;
-  throw new RumeurError('INVALID_STATE', message, {
+  return new RumeurError('INVALID_STATE', message, {
     hint: `upgrade that peer, and let it connect. If it is gone for good, evict it with \`removePeer --evict -- ${peer.id}\``,
     details: { feature, peer },
   });
+}
+
+/** Whether this peer could send something that a peer with protocol 18 would reject or misread. */
+export function storesNewerData({ view, buckets }: ReplicaCore): boolean {
+  if (view.hasNewerKeys) return true;
+  return buckets.values().some(({ removals }) => removals.after(0).some(({ key }) => isLongKey(key)));
 }

@@ -10,6 +10,8 @@ import type { RefusedPeers } from './refused-peers.ts';
 import type { GenerationCheck } from './generation-check.ts';
 import type { PartialView } from './partial-view.ts';
 import { mayShare } from '../sync/bucket-sharing.ts';
+import { PROTOCOL_MAX } from '../../protocol/limits.ts';
+import { storesNewerData } from '../core/outdated-peers.ts';
 
 /** The reason for rejecting a link. */
 export interface LinkRejection {
@@ -110,6 +112,10 @@ export class HelloExchange {
       // session id.
       if (hello.peer === self.peer && self.session < hello.session) throw createDuplicateIdError();
       return check.self ? { ...check, level: 'debug' } : check;
+    }
+    if (hello.protocol[1] < PROTOCOL_MAX && storesNewerData(this.#core)) {
+      const reason = `'${this.#core.options.name}' stores data that needs Rumeur 0.2: upgrade '${hello.name}'`;
+      return { code: 'PROTOCOL_MISMATCH', reason };
     }
     // Otherwise a member without an admission record could vote, and could be neither listed nor evicted.
     if (link.identity?.isGuest && !hello.temporary) {

@@ -4,8 +4,8 @@ import { createStamp, type Stamp } from '../../model/timestamp.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { RemovalChange } from './store-interface.ts';
 
-/** A full history forgets this many removals at once. */
-const TRIMMED_REMOVALS = MAX_REMOVALS / 2;
+/** The history is also full if its keys have this many characters. */
+const MAX_KEY_CHARACTERS = 10 * 2 ** 20;
 /** Limits the keys in one result of `select`, so that it fits in a message beside the largest batch. */
 const MAX_SELECTED_CHARACTERS = 2 ** 21;
 
@@ -22,6 +22,7 @@ export class RemovalHistory {
   readonly #adopted = new WeakSet<Removal>();
   #forgotten: ForgottenRemovals;
   #trimmedCount = 0;
+  #keyCharacters: number;
   /** No remembered removal has a later timestamp. */
   #latestStamp = createStamp(0);
   /** The values of `count` and `forgotten` when the history was last stored. */
@@ -38,6 +39,7 @@ export class RemovalHistory {
       if (stamp > this.#latestStamp) this.#latestStamp = stamp;
     }
     this.#forgotten = stored?.forgotten ?? { dots: gcWatermark.clone(), expiredUpTo: 0 };
+    this.#keyCharacters = countKeyCharacters(this.#list);
     this.#storedCount = this.#list.length;
     this.#storedForgotten = stored?.forgotten;
   }
@@ -85,10 +87,12 @@ export class RemovalHistory {
   add(removal: Removal): void {
     if (removal.stamp > this.#latestStamp) this.#latestStamp = removal.stamp;
     this.#list.push(removal);
-    if (this.#list.length < MAX_REMOVALS) return;
-    const trimmed = this.#list.splice(0, TRIMMED_REMOVALS);
+    this.#keyCharacters += removal.key.length;
+    if (this.#list.length < MAX_REMOVALS && this.#keyCharacters < MAX_KEY_CHARACTERS) return;
+    const trimmed = this.#list.splice(0, this.#list.length / 2);
+    this.#keyCharacters -= countKeyCharacters(trimmed);
     this.#forgotten = this.#summarize(trimmed, this.#forgotten);
-    this.#trimmedCount += TRIMMED_REMOVALS;
+    this.#trimmedCount += trimmed.length;
   }
 
   /** Records that the bucket covers removals whose keys this peer never knew. */
@@ -173,6 +177,9 @@ export class RemovalHistory {
     return { dots, expiredUpTo };
   }
 }
+
+const countKeyCharacters = (removals: readonly Removal[]): number =>
+  removals.reduce((sum, { key }) => sum + key.length, 0);
 
 function mergeForgotten(a: ForgottenRemovals, b: ForgottenRemovals): ForgottenRemovals {
   const dots = a.dots.clone();

@@ -27,6 +27,8 @@ export type DotOrder = 'falling' | 'rising';
 export interface StoreView {
   /** Returns bounds for the timestamps of a writer's entries without a disk read, or `undefined` if it has none. */
   getStampRange?(bucket: BucketName, writerId: WriterId): StampRange | undefined;
+  /** Whether the store has a key that release 0.1.0 cannot handle. A tombstone counts too. */
+  readonly hasNewerKeys?: boolean;
   /** Rises whenever the store adds an entry. */
   readonly position?: number;
   /** Returns at least the writers of the current entries that the store has added since it was at `position`. */

@@ -11,6 +11,7 @@ import { estimateSize } from '../../protocol/atomic-batch-size.ts';
 import { packValues } from '../../protocol/frame/encode.ts';
 import { Frame } from '../../protocol/frame/frame.ts';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.ts';
+import { isLongKey } from '../../protocol/protocol-18-limits.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { readClusterTime } from '../core/clock-offset.ts';
 import type { FrameUpdate } from '../core/frame-update.ts';
@@ -71,7 +72,8 @@ const isBlind = (op: RawLocalOp): op is BlindOp =>
   op.owner === undefined &&
   op.erases === undefined &&
   op.idempotencyKey === undefined &&
-  !isInternalRecordKey(op.key);
+  !isInternalRecordKey(op.key) &&
+  !isLongKey(op.key);
 
 /** Marks the outcome of a write until its frame is committed. */
 const PENDING: WriteOutcome = [];

@@ -19,6 +19,8 @@ import type { WriteContent, WriterState } from '../../model/policies/policy.ts';
 import type { Stamp } from '../../model/timestamp.ts';
 import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-size.ts';
 import { MAX_BATCH_BYTES } from '../../protocol/limits.ts';
+import { findExcessOfWrite } from '../../protocol/protocol-18-limits.ts';
+import { findUpgradeError } from '../core/outdated-peers.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { isExhausted } from '../core/hybrid-clock.ts';
 import { readClusterTime, findClockError } from '../core/clock-offset.ts';
@@ -159,6 +161,11 @@ export class LocalWriter {
     rejection: RumeurError | undefined,
   ): CommitOutcome {
     const { buckets } = this.#core;
+    // This refusal gets no idempotency record, so that a retry succeeds after the upgrade.
+    for (const { ops } of parts) {
+      const upgradeError = findUpgradeError(this.#core, findExcessOfWrite(ops));
+      if (upgradeError) return upgradeError;
+    }
     const idempotencyKey = parts[0]?.ops[0]?.idempotencyKey;
     // Without a local copy there is no record to look up, and `#commit` returns the error.
     if (idempotencyKey === undefined || parts.some(({ bucket }) => !buckets.has(bucket))) {

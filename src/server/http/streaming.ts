@@ -2,7 +2,7 @@ import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Readable } from 'node:stream';
 import { HTTP_STATUS } from '../../model/base/http-status.ts';
-import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
+import { DEFAULT_BUCKET, MAX_SHORT_KEY_BYTES } from '../../model/base/ids.ts';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.ts';
 import type { OperationSpec } from '../../contract/operation.ts';
 import { type FullCaller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.ts';
@@ -172,7 +172,7 @@ export function sendTopics(
   reply: FastifyReply,
 ): FastifyReply {
   const pattern = getTopicPattern(request);
-  checkKey(pattern);
+  checkKey(pattern, MAX_SHORT_KEY_BYTES);
   // The query is parsed only to reject invalid parameters.
   parseQuery(operation, (request as RequestParts).query);
   const isSse = wantsSse(request);

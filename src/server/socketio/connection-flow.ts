@@ -21,6 +21,8 @@ import type { Outbox, Outboxes } from './outbox.ts';
 const MAX_BACKLOGGED_REQUESTS = 2_000;
 /** A library client may have this many pending calls on locks, even if other calls fill its limit. */
 const RESERVED_LOCK_REQUESTS = 64;
+/** A held call starts once its client has this much room. If it needs more, it is refused, and the client repeats it. */
+const RESERVED_WRITE_BYTES = 2 ** 20;
 const WAIT_HINT = 'wait for some acks before sending more';
 
 /** The load of all connections of one server. */
@@ -115,7 +117,7 @@ export class ConnectionFlow {
     if (stopping) return false;
     // The other half is for the replies to calls that have already started.
     if (this.#outbox.size > limits.clientBufferBytes / 2) return true;
-    if (this.#bytes > 0 && this.#bytes + limits.valueBytes > this.#maxWriteBytes) return true;
+    if (this.#bytes > 0 && this.#bytes + RESERVED_WRITE_BYTES > this.#maxWriteBytes) return true;
     return this.#requests >= this.#maxRequests || this.#exceedsQuota();
   }
 

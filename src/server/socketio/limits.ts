@@ -1,5 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 import { type ErrorBody, RumeurError } from '../../model/base/errors.ts';
+import { MAX_VALUE_BYTES } from '../../model/base/stored-value.ts';
 import type { ValueLimits } from '../../contract/json-validation.ts';
 import { MAX_PAGE_BYTES } from '../../contract/limits.ts';
 
@@ -34,7 +35,7 @@ export interface EventLimits extends ValueLimits {
 
 /** Defaults for the limits that a config may omit. */
 export const DEFAULT_EVENT_LIMITS = {
-  watchesPerClient: 1000,
+  watchesPerClient: 10_000,
   requestsPerClient: 10_000,
   pendingWrites: 10_000,
   pendingWriteBytes: 64 * 2 ** 20,
@@ -45,12 +46,14 @@ export const DEFAULT_EVENT_LIMITS = {
 
 /** A message has room for this many values of the maximum size, or for fewer with escapes. */
 const VALUES_PER_MESSAGE = 4;
+/** Escapes can double the largest value or batch. A larger message would only fill the heap. */
+const MAX_ESCAPED_BYTES = 2 * MAX_VALUE_BYTES;
 /** The room in a message for keys and options. */
 const MESSAGE_OVERHEAD_BYTES = 2 ** 20;
 
 /** The size of the largest Socket.IO message or HTTP request body that a peer accepts. */
 export const maxMessageBytes = ({ valueBytes }: ValueLimits): number =>
-  VALUES_PER_MESSAGE * valueBytes + MESSAGE_OVERHEAD_BYTES;
+  Math.min(VALUES_PER_MESSAGE * valueBytes, MAX_ESCAPED_BYTES) + MESSAGE_OVERHEAD_BYTES;
 
 /**
  * The backlog size at which a client is disconnected. It is based on `clientBufferBytes` (the size at which

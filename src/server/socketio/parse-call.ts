@@ -104,7 +104,7 @@ function rejectAttachments(signature: Signature, first: unknown): void {
   if (!(first instanceof Attachments)) return;
   const problem = `got ${formatCount(first.count, 'binary attachment')}`;
   const hint =
-    'binary data must be a whole value, not part of one, and an event may have at most 1,000 attachments';
+    'binary data must be a whole value, not part of one, and an event may have at most 25,000 attachments';
   const takesValue = signature.args.some(({ name }) => name.includes('value'));
   if (!takesValue) throw createUsageError(signature, problem, hint);
   throw invalidValue(`a value must be entirely JSON or entirely bytes, but ${problem} inside a JSON value`, {

@@ -1,15 +1,26 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.ts';
-import { KEY, VALUE } from '../../contract/shared-arguments.ts';
+import { MAX_SHORT_KEY_BYTES } from '../../model/base/ids.ts';
+import { checkKey } from '../../contract/key-value-validation.ts';
+import { VALUE } from '../../contract/shared-arguments.ts';
 import { pickOptions } from '../../contract/shared-options.ts';
 import type { Argument } from '../../contract/parameter-builders.ts';
 import { defineOperation, type Operation } from '../define-operation.ts';
 import { defineStopOperation, getSubscriptions } from '../watch/operations.ts';
 
-const TOPIC: Argument<string> = { ...KEY, name: 'topic', example: 'orders.new' };
+const TOPIC: Argument<string> = {
+  name: 'topic',
+  description: `at most ${MAX_SHORT_KEY_BYTES} bytes of UTF-8`,
+  example: 'orders.new',
+  schema: () => z.string().min(1).max(MAX_SHORT_KEY_BYTES),
+  parse: (topic) => {
+    checkKey(topic, MAX_SHORT_KEY_BYTES);
+    return topic;
+  },
+};
 
 const PATTERN: Argument<string> = {
-  ...KEY,
+  ...TOPIC,
   name: 'pattern',
   description: 'a topic, in which `*` matches any characters',
   example: 'orders.*',

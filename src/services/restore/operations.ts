@@ -1,6 +1,5 @@
 /* The operations behind `rumeur restore`. The restore service is loaded on the first call. */
 import * as z from 'zod';
-import { MAX_LIST } from '../../contract/limits.ts';
 import {
   boundedString,
   defineArgument,
@@ -18,6 +17,7 @@ import { routeCheck, routeEntries, routePrune } from './restore-routes.ts';
 import { RESTORE_OUTCOMES, type RestoreEntry, type RestoreResult } from '../../contract/types/restore.ts';
 import { startWait } from '../cluster/sync-wait.ts';
 
+const MAX_RESTORED_ENTRIES = 1000;
 /** Leaves room for the restores that continue a sequence number. */
 const MAX_TOTAL_SEQ = 2 ** 52;
 
@@ -33,7 +33,7 @@ const ENTRIES = defineArgument<readonly RestoreEntry[]>({
   description:
     'the values from the backup, each as stored JSON text. Repeat a key for its siblings. A member of a set has the key `<key>\\u0000<member>` and the value `true`',
   example: [{ key: 'city', value: '"Lyon"' }],
-  expected: `a list of at most ${MAX_LIST} objects with key, value, and optionally expiresAt, tags and totals`,
+  expected: `a list of at most ${MAX_RESTORED_ENTRIES} objects with key, value, and optionally expiresAt, tags and totals`,
   schema: () =>
     z
       .array(
@@ -45,14 +45,14 @@ const ENTRIES = defineArgument<readonly RestoreEntry[]>({
           totals: z.array(buildTotalSchema()).max(MAX_WRITER_IDS).optional(),
         }),
       )
-      .max(MAX_LIST),
+      .max(MAX_RESTORED_ENTRIES),
 });
 
 const KEPT_KEYS = defineArgument<readonly string[]>({
   name: 'keys',
   description: 'the keys of the range that the backup has, in the same form as for `restore`',
   example: ['city'],
-  schema: () => z.array(boundedString(MAX_KEY_BYTES)).max(MAX_LIST),
+  schema: () => z.array(boundedString(MAX_KEY_BYTES)).max(MAX_RESTORED_ENTRIES),
 });
 
 const DRY_RUN = flagOption('returns the outcomes, and writes nothing');

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { quote } from '../../plumbing/did-you-mean.ts';
 import { checkItem, parseList } from '../../contract/key-value-validation.ts';
-import { MAX_LIST } from '../../contract/limits.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../model/transactions/transaction-types.ts';
 import {
   type Argument,
   checkOption,
@@ -51,7 +51,7 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
 
 export const ITEMS: Argument<ParsedItem[]> = {
   name: '[{ bucket, key, version or value }, ...]',
-  description: `at most ${MAX_LIST} checks and writes. Each has a \`key\`, and one of \`version\`, \`value\`, \`patch\`, \`deleted\` and \`incr\`. All checks see the state before the writes`,
+  description: `at most ${MAX_TRANSACTION_ITEMS} checks and writes. Each has a \`key\`, and one of \`version\`, \`value\`, \`patch\`, \`deleted\` and \`incr\`. All checks see the state before the writes`,
   example: [
     { key: 'frozen', version: null },
     { key: 'alice', incr: -50 },
@@ -66,11 +66,11 @@ export const ITEMS: Argument<ParsedItem[]> = {
     for (const [name, { schema, description }] of Object.entries(FIELDS)) {
       item[name] = schema().optional().describe(description);
     }
-    return z.array(z.strictObject(item)).max(MAX_LIST);
+    return z.array(z.strictObject(item)).max(MAX_TRANSACTION_ITEMS);
   },
   httpBody: 'changes',
   parse: (input, context, options) =>
-    parseList(input, 'checks and writes').map((item, index) =>
+    parseList(input, 'checks and writes', MAX_TRANSACTION_ITEMS).map((item, index) =>
       checkItem('item', index, () => parseItem(item, context, options)),
     ),
 };

@@ -4,6 +4,7 @@ import { ShardedMap } from '../../model/base/sharded-map.ts';
 import type { IndexRange } from '../../model/base/key-range.ts';
 import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
 import { SortedKeys } from '../../model/base/sorted-keys.ts';
+import { isLongKey } from '../../protocol/protocol-18-limits.ts';
 import { type FrameLocation, WriterFrames } from './writer-frames.ts';
 
 /** The slots of the current writes of a key. Most keys have exactly one. */
@@ -21,6 +22,8 @@ export class BucketIndex {
   readonly slots = new ShardedMap<Slots>();
   /** The approximate number of bytes that the bucket's current writes occupy in the log. */
   liveBytes = 0;
+  /** See `StoreView.hasNewerKeys`. */
+  newerKeyCount = 0;
   /** All keys in order: `undefined` until the first range read, and incomplete while `#build` is set. */
   #order: SortedKeys | undefined;
   /** `changed` holds the keys inserted or removed during the build. The order already reflects them. */
@@ -85,6 +88,7 @@ export class BucketIndex {
     this.#order?.add(key);
     this.#build?.changed.set(key, true);
     this.#slotBytes += KEY_BYTES + key.length;
+    if (isLongKey(key)) this.newerKeyCount++;
   }
 
   /** Removes a key that has no current writes left. */
@@ -94,6 +98,7 @@ export class BucketIndex {
     this.#order?.remove(key);
     this.#build?.changed.set(key, true);
     this.#slotBytes -= KEY_BYTES + key.length;
+    if (isLongKey(key)) this.newerKeyCount--;
   }
 
   /** Runs one step of building the key order. Returns whether the order is complete. */

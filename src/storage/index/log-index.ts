@@ -70,6 +70,14 @@ export class LogIndex implements StoreView {
     return this.#liveBytes;
   }
 
+  get hasNewerKeys(): boolean {
+    return this.#buckets.keys().some((name) => this.hasNewerKeysIn(name));
+  }
+
+  hasNewerKeysIn(name: BucketName): boolean {
+    return (this.#buckets.get(name)?.newerKeyCount ?? 0) > 0;
+  }
+
   estimateBytes(name: BucketName): number {
     const liveBytes = this.#buckets.get(name)?.liveBytes ?? 0;
     return Math.max(0, Math.round(liveBytes));

@@ -4,7 +4,12 @@ import type { Frame } from '../../protocol/frame/frame.ts';
 import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.ts';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.ts';
 import type { StoreMetadata } from '../metadata/store-metadata.ts';
-import { type ChangeMetadata, OLDEST_LOG_FORMAT, selectLogFormat } from '../metadata/metadata-records.ts';
+import {
+  type ChangeMetadata,
+  LOG_FORMAT,
+  OLDEST_LOG_FORMAT,
+  selectLogFormat,
+} from '../metadata/metadata-records.ts';
 import { encodeRemovals } from '../metadata/stored-removals.ts';
 import type { CorruptionHandler } from './corruption-error.ts';
 import { applyChange, commitBatch } from './change-records.ts';
@@ -178,7 +183,8 @@ export class Log {
     // Start a new segment after a wipe, so that compaction can process the wiped frames. Its checkpoint records
     // the wipe a second time, which salvage needs if the change record becomes unreadable.
     if (hasWipe && this.index.wipedBytes > 0) this.#roll();
-    if (batch.copies && selectLogFormat(this.state.buckets.values()) > this.#format) this.#roll();
+    const mayNeedNewFormat = batch.copies ?? frames.some(({ bucket }) => this.index.hasNewerKeysIn(bucket));
+    if (mayNeedNewFormat && this.#selectFormat() > this.#format) this.#roll();
     return bytes;
   }
 
@@ -236,12 +242,16 @@ export class Log {
     return this.#filled >= SEGMENT_BYTES_PER_ROW * this.state.countLargeVectorRows();
   }
 
+  #selectFormat(): number {
+    return this.index.hasNewerKeys ? LOG_FORMAT : selectLogFormat(this.state.buckets.values());
+  }
+
   /** Starts a new segment. */
   #roll(): void {
     this.#segment++;
     this.#segments.push(this.#segment);
     this.#filled = 0;
-    this.#format = selectLogFormat(this.state.buckets.values());
+    this.#format = this.#selectFormat();
     const writerId = this.state.writerId as WriterId;
     this.#writer.begin(this.#segment, {
       format: this.#format,

@@ -170,7 +170,7 @@ export interface Checkpoint {
   readonly quarantined?: readonly (readonly [segment: number, length: number])[];
 }
 
-/** The newest format. It adds the policy `record` to the oldest one that this version reads. */
+/** The newest format. It adds the policy `record` and `StoreView.hasNewerKeys` to the oldest one that this version reads. */
 export const LOG_FORMAT = 9;
 export const OLDEST_LOG_FORMAT = 8;
 const OLDEST_POLICIES: ReadonlySet<string> = new Set(['lww', 'fww', 'siblings', 'counter', 'set', 'leader']);

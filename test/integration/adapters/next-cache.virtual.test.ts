@@ -178,7 +178,7 @@ test('only the hash slots have no TTL', async () => {
 });
 
 test('an entry that is too large is reported, and does not disable the cache', async () => {
-  const incompressible = new Blob([randomBytes(1_000_000)]).stream();
+  const incompressible = new Blob([randomBytes(6_500_000)]).stream();
   await handlerA.set('large', render({ value: incompressible }));
   await handlerA.set('k', render());
   expect(errors).toMatchObject([{ code: 'TOO_LARGE' }]);

@@ -98,7 +98,7 @@ test('a malformed or oversized packet is refused, and none of its calls runs', a
   }
   expect(await call(socket, CALLS_EVENT, [write])).toMatchObject({ error: { code: 'ARGUMENT_INVALID' } });
   const closed = disconnected(socket);
-  socket.emit(CALLS_EVENT, repeat([1, 'set', {}, 'web/1', '1'.repeat(1_000_000)], 6));
+  socket.emit(CALLS_EVENT, repeat([1, 'set', {}, 'web/1', '1'.repeat(1_000_000)], 18));
   await closed;
   expect(await peer.keys().toArray()).toEqual([]);
 });

@@ -155,9 +155,9 @@ describe('unusual keys and values round-trip exactly', () => {
       '{"key":"good 1","value":1}',
       '{"key":"","value":1}',
       '{"key":"\\ud800","value":1}',
-      `{"key":"${'k'.repeat(1025)}","value":1}`,
+      `{"key":"${'k'.repeat(8193)}","value":1}`,
       `{"key":"deep","value":${'['.repeat(5000)}${']'.repeat(5000)}}`,
-      `{"key":"large","value":"${'x'.repeat(2 ** 20)}"}`,
+      `{"key":"large","value":"${'x'.repeat(2 ** 23)}"}`,
       '{"key":"no value"}',
       '{"value":"no key"}',
       'no json',
@@ -177,7 +177,7 @@ describe('unusual keys and values round-trip exactly', () => {
   test('the CLI rejects invalid keys and values with an error code and an exit code', async () => {
     const cases: [exitCode: number, errorCode: string, ...args: string[]][] = [
       [2, 'KEY_INVALID', 'get', ''],
-      [2, 'KEY_INVALID', 'get', 'k'.repeat(1025)],
+      [2, 'KEY_INVALID', 'get', 'k'.repeat(8193)],
       [2, 'VALUE_INVALID', 'set', 'deep', '--json-value', `${'['.repeat(5000)}${']'.repeat(5000)}`],
       [2, 'VALUE_INVALID', 'set', 'k', '--json-value', '{no json'],
       [2, 'BUCKET_UNKNOWN', 'get', 'k', '--bucket', 'nowhere'],

@@ -79,7 +79,7 @@ describe('commands on a running peer', () => {
   });
 
   test('accepts a value at the size limit and rejects a larger one', async () => {
-    const limit = 1_048_576;
+    const limit = 8_388_608;
     // In JSON, each quote takes two bytes, and two more quotes enclose the string.
     const atLimit = '"'.repeat(limit / 2 - 1);
     expect(await cli([peer.config, 'set', 'large', '-'], { input: atLimit })).toEqual(ok);
@@ -203,8 +203,8 @@ describe('commands on a running peer', () => {
     const empty = { code: 2, stderr: expect.stringContaining('must not be empty (KEY_INVALID)') };
     expect(await run('set', '', 'x')).toMatchObject(empty);
     expect(await run('get', '')).toMatchObject(empty);
-    const long = 'é'.repeat(513);
-    const oversized = { code: 2, stderr: expect.stringMatching(/1026 bytes.*KEY_INVALID/) };
+    const long = 'é'.repeat(4097);
+    const oversized = { code: 2, stderr: expect.stringMatching(/8194 bytes.*KEY_INVALID/) };
     expect(await run('set', long, 'x')).toMatchObject(oversized);
     expect(await run('get', long)).toMatchObject(oversized);
   });

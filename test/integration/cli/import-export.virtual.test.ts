@@ -96,7 +96,7 @@ describe('import and export', () => {
     'not json',
     '',
     '{"key":"","value":1}',
-    `{"key":"${'k'.repeat(1025)}","value":1}`,
+    `{"key":"${'k'.repeat(8193)}","value":1}`,
     '{"key":"two","value":2,"value":3}',
     `{"key":"large","value":"${'x'.repeat(2000)}"}`,
     '{"key":"three","value":3}',

@@ -13,7 +13,7 @@ const cyclic: Record<string, unknown> = {};
 cyclic['self'] = cyclic;
 /** A string that is larger than any message that the peer accepts. */
 const HUGE = 'x'.repeat(2 ** 21);
-const MANY = Array.from({ length: 1001 }, (_, i) => `k${i}`);
+const MANY = Array.from({ length: 25_001 }, (_, i) => `k${i}`);
 const work = (): number => 0;
 
 export const BAD_INPUT: [input: string, code: ErrorCode, call: (db: Untyped) => Promise<unknown>][] = [
@@ -25,7 +25,7 @@ export const BAD_INPUT: [input: string, code: ErrorCode, call: (db: Untyped) => 
   ['bytes as key', 'ARGUMENT_INVALID', (db) => db.get(new Uint8Array(1))],
   ['an empty key', 'KEY_INVALID', (db) => db.set('', 1)],
   ['half a surrogate pair as key', 'KEY_INVALID', (db) => db.set('\ud83d', 1)],
-  ['a key above the limit', 'KEY_INVALID', (db) => db.set('k'.repeat(1025), 1)],
+  ['a key above the limit', 'KEY_INVALID', (db) => db.set('k'.repeat(8193), 1)],
   ['a huge key', 'KEY_INVALID', (db) => db.get(HUGE)],
   ['a value as loader', 'ARGUMENT_INVALID', (db) => db.getOrSet('k', 1)],
   ['an unknown option of getOrSet', 'ARGUMENT_INVALID', (db) => db.getOrSet('k', work, { ttl: 1 })],
@@ -64,7 +64,7 @@ export const BAD_INPUT: [input: string, code: ErrorCode, call: (db: Untyped) => 
   ['options in place of an increment', 'ARGUMENT_INVALID', (db) => db.incr('k', { bucket: 'hits' })],
   ['a number as member', 'ARGUMENT_INVALID', (db) => db.bucket('tags').sadd('k', ['a', 1])],
   ['a batch that is not an array', 'ARGUMENT_INVALID', (db) => db.batch(5)],
-  ['1,001 pairs', 'TOO_LARGE', (db) => db.setMany(MANY.map((key) => [key, 1]))],
+  ['25,001 pairs', 'TOO_LARGE', (db) => db.setMany(MANY.map((key) => [key, 1]))],
   ['a pair without a value', 'ARGUMENT_INVALID', (db) => db.setMany([['a', 1], ['b']])],
   [
     'a bad value in a later pair',
@@ -91,7 +91,7 @@ export const BAD_INPUT: [input: string, code: ErrorCode, call: (db: Untyped) => 
   ],
   ['a string in place of keys', 'ARGUMENT_INVALID', (db) => db.getMany('abc')],
   ['an empty key among keys', 'KEY_INVALID', (db) => db.getMany(['a', ''])],
-  ['1,001 keys', 'TOO_LARGE', (db) => db.getMany(MANY)],
+  ['25,001 keys', 'TOO_LARGE', (db) => db.getMany(MANY)],
   ['clear without a selector', 'ARGUMENT_INVALID', (db) => db.clear()],
   ['invalidate with an empty prefix', 'ARGUMENT_INVALID', (db) => db.invalidate({ prefix: '' })],
   ['a limit of 0', 'ARGUMENT_INVALID', (db) => db.keys({ limit: 0 }).next()],

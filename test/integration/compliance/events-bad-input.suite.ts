@@ -113,12 +113,12 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     });
 
     test.each<[event: string, items: string, args: unknown[]]>([
-      ['setMany', '[key, value] pairs', [Array.from({ length: 1001 }, (_, i) => [`k${i}`, 1])]],
-      ['srem', 'members', ['a', Array.from({ length: 1001 }, String)]],
-    ])('rejects %s with 1,001 %s', async (event, items, args) => {
+      ['setMany', '[key, value] pairs', [Array.from({ length: 25_001 }, (_, i) => [`k${i}`, 1])]],
+      ['srem', 'members', ['a', Array.from({ length: 25_001 }, String)]],
+    ])('rejects %s with 25,001 %s', async (event, items, args) => {
       expect(await callForError(socket, event, ...args)).toMatchObject({
         code: 'TOO_LARGE',
-        message: `at most 1000 ${items} are allowed in one call, not 1001`,
+        message: `at most 25000 ${items} are allowed in one call, not 25001`,
       });
     });
 
@@ -149,8 +149,8 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       ['must not be empty', ''],
       ['unpaired surrogate', '\ud800'],
       ['unpaired surrogate', 'a\udc00b'],
-      ['1025 bytes', 'k'.repeat(1025)],
-      ['1026 bytes', 'é'.repeat(513)],
+      ['8193 bytes', 'k'.repeat(8193)],
+      ['8194 bytes', 'é'.repeat(4097)],
     ])('reports "%s" for a bad key in every event that takes a key', async (cause, key) => {
       const error = { code: 'KEY_INVALID', message: expect.stringContaining(cause) };
       expect(await callForError(socket, 'get', key)).toMatchObject(error);
@@ -173,8 +173,8 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     });
 
     test('reports the length and the limit for a key that is too long', async () => {
-      const error = await callForError(socket, 'get', 'k'.repeat(2000));
-      expect(error.message).toMatch(/2000.*1024/);
+      const error = await callForError(socket, 'get', 'k'.repeat(9000));
+      expect(error.message).toMatch(/9000.*8192/);
     });
 
     test('rejects an unknown bucket', async () => {
@@ -213,10 +213,10 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     });
 
     test('rejects values that are too large', async () => {
-      const large = 'x'.repeat(2 ** 20);
+      const large = 'x'.repeat(2 ** 23);
       const { code, message } = await callForError(socket, 'set', 'large', large);
       expect(code).toBe('TOO_LARGE');
-      expect(message).toMatch(/1048578.*1048576/);
+      expect(message).toMatch(/8388610.*8388608/);
       expect(await callForError(socket, 'set', 'large', `"${large}"`, { raw: true })).toMatchObject({
         code,
       });

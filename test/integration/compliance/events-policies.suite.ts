@@ -350,7 +350,7 @@ export function describePolicies(title: string, open: Open): void {
         expect(await value('delete', 's1\u0000a', { bucket })).toEqual({ found: false });
         expect(await value('sadd', 's\u0001', 'a\u0000b', { bucket })).toEqual({ added: 1 });
         expect(await value('smembers', 's\u0001', { bucket })).toEqual(['a\u0000b']);
-        expect(await error('sadd', 'k'.repeat(1000), 'm'.repeat(30), { bucket })).toMatchObject({
+        expect(await error('sadd', 'k'.repeat(8170), 'm'.repeat(30), { bucket })).toMatchObject({
           code: 'KEY_INVALID',
         });
         expect(await error('sadd', 's', ['fine', '\ud800'], { bucket })).toMatchObject({

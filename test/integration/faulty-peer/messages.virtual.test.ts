@@ -153,7 +153,7 @@ describe('a faulty peer', () => {
     ],
     ['a truncated push', () => encodePush(1, 'a').subarray(0, -1), /a wrong length/],
     ['an empty key', () => encodePush(1, ''), /invalid keys/],
-    ['an oversized key', () => encodePush(1, 'k'.repeat(1025)), /invalid keys/],
+    ['an oversized key', () => encodePush(1, 'k'.repeat(8193)), /invalid keys/],
     ['a seq of zero', () => encodePush(0, 'a'), /an invalid sequence number/],
   ];
   test.each(malformedMessages)('%s closes the link with a reason', async (_name, bytes, reason) => {

@@ -343,7 +343,7 @@ describe('invalid requests', () => {
     ['PUT', '/key/k', `"${'x'.repeat(100_001)}"`, 413, 'TOO_LARGE'],
     ['PUT', '/key/k', `"${'x'.repeat(2_000_000)}"`, 413, 'TOO_LARGE'],
     ['PUT', '/key/', 1, 400, 'KEY_INVALID'],
-    ['PUT', `/key/${'k'.repeat(1025)}`, 1, 400, 'KEY_INVALID'],
+    ['PUT', `/key/${'k'.repeat(8193)}`, 1, 400, 'KEY_INVALID'],
     ['GET', '/key/%ff', undefined, 400, 'KEY_INVALID'],
     ['GET', '/key/%', undefined, 400, 'KEY_INVALID'],
     ['GET', '/key/k?bucket=none', undefined, 404, 'BUCKET_UNKNOWN'],

@@ -95,14 +95,14 @@ test('counters, sets, bytes, tags and TTLs are forwarded to the leader', async (
 });
 
 describe('bad input', () => {
-  const large = 'x'.repeat(1_000_000);
+  const large = 'x'.repeat(4_500_000);
 
   test.each<[string, string, () => Promise<unknown>]>([
     ['a value over the size limit', 'TOO_LARGE', () => follower.set('k', large + large)],
     [
       'a transaction over the limit for uncommitted entries',
       'TOO_LARGE',
-      () => follower.setMany(['1', '2', '3', '4', '5'].map((key) => [key, large] as const)),
+      () => follower.setMany(['1', '2'].map((key) => [key, large] as const)),
     ],
     ['an internal key', 'KEY_INVALID', () => follower.set('\0voters', [])],
     ['sadd on a binary value', 'VALUE_INVALID', () => follower.sadd('bytes', 'a')],

@@ -35,10 +35,10 @@ describe.each(['embedded', 'remote'])('an error of the %s database', (kind) => {
   });
 
   test.each<[string, (db: Database) => Promise<unknown>]>([
-    ['not 17 items', (db) => db.set('k', 1, { tags: createList(17) })],
+    ['not 1001 items', (db) => db.set('k', 1, { tags: createList(1001) })],
     ['item 1 is a string of 300 characters', (db) => db.set('k', 1, { tags: ['a', 'x'.repeat(300)] })],
     ['not a string of 300 characters', (db) => db.set('k', 1, { idempotencyKey: 'x'.repeat(300) })],
-    ['not 1500', (db) => db.getMany(createList(1500))],
+    ['not 30000', (db) => db.getMany(createList(30_000))],
   ])('gives the size that is too large: %s', async (text, use) => {
     await expect(call(use)).rejects.toThrow(text);
   });

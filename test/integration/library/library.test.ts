@@ -154,7 +154,7 @@ describe('Peer', () => {
   });
 
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
-    ['after, too long', (peer) => Array.fromAsync(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_INVALID'],
+    ['after, too long', (peer) => Array.fromAsync(peer.entries({ after: 'x'.repeat(9000) })), 'KEY_INVALID'],
     ['after, a number', (peer) => Array.fromAsync(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],

@@ -123,7 +123,7 @@ test('a batch above the message limit is rejected, and the connection stays open
   const peer = await openPeer();
   const db = fixture.track(await connect(peer.url));
   const changes = db.watch();
-  const rows = Array.from({ length: 6 }, (_, i) => [`k${i}`, 'x'.repeat(1_000_000)] as const);
+  const rows = Array.from({ length: 18 }, (_, i) => [`k${i}`, 'x'.repeat(1_000_000)] as const);
   expect(await getCode(db.setMany(rows))).toBe('TOO_LARGE');
   await db.set('small', 1);
   expect((await changes.next()).value).toMatchObject({ key: 'small' });

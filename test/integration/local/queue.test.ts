@@ -72,7 +72,7 @@ test('an upload that arrives twice and loses its replies applies once', async ()
 
 test('a refused write is rejected alone', async () => {
   const offline = await openOffline();
-  for (const name of ['a', 'k'.repeat(2000), 'b']) await offline.set(toKey(name), 1);
+  for (const name of ['a', 'k'.repeat(9000), 'b']) await offline.set(toKey(name), 1);
   await offline.close();
   const { entries, rejected } = (await synced(await open())).getSnapshot();
   expect(entries.map(({ key }) => key)).toEqual([toKey('a'), toKey('b')]);

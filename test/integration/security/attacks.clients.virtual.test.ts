@@ -109,7 +109,7 @@ describe('a token with limited grants', () => {
       const error = await callForError(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) });
       expect(error.code).toBe('KEY_INVALID');
     }
-    const oversizedBatch = Array(1001).fill(0);
+    const oversizedBatch = Array(25_001).fill(0);
     expect((await callForError(socket, 'batch', oversizedBatch)).code).toBe('TOO_LARGE');
   });
 

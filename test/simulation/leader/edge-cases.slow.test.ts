@@ -247,7 +247,7 @@ describe('limits and invalid input', () => {
       const ops = Array.from({ length: 1_000 }, (_, i) => buildOp(i));
       return cluster.execute(one, write(...ops));
     };
-    const withLongKeys = writeMany((i) => ({ key: `${'\u0002'.repeat(900)}${i}`, value: '1' }));
+    const withLongKeys = writeMany((i) => ({ key: `${'\u0002'.repeat(1800)}${i}`, value: '1' }));
     expect(withLongKeys).toMatchObject({ code: 'TOO_LARGE' });
     const onLargeSet = writeMany(() => ({ key: 'set', members: ['none'], areIn: false }));
     expect(onLargeSet).toMatchObject({ code: 'TOO_LARGE' });

@@ -155,9 +155,9 @@ testDifferences('Migrate from connect-redis', {
     expect(await listTheirTtls()).toEqual([20 * YEAR_HOURS]);
     expect(await listOurTtls()).toEqual([10 * YEAR_HOURS]);
   },
-  async 'A session above 1 MiB or 256 levels'() {
+  async 'A session above 8 MiB or 256 levels'() {
     const { ours, theirs } = createStores();
-    const large = createSession(1, 'x'.repeat(2 ** 20));
+    const large = createSession(1, 'x'.repeat(2 ** 23));
     const deep = createSession(1, JSON.parse('['.repeat(256) + ']'.repeat(256)));
     await theirs.set('a', large);
     await theirs.set('a', deep);

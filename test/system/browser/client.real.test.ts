@@ -154,8 +154,8 @@ describe('a client in a browser', () => {
     const codes: [string, string, ...unknown[]][] = [
       ['KEY_INVALID', 'get', ''],
       ['KEY_INVALID', 'get', '\ud800'],
-      ['KEY_INVALID', 'set', 'k'.repeat(1025), 1],
-      ['TOO_LARGE', 'set', 'k', 'x'.repeat(2 ** 20)],
+      ['KEY_INVALID', 'set', 'k'.repeat(8193), 1],
+      ['TOO_LARGE', 'set', 'k', 'x'.repeat(2 ** 23)],
       ['ARGUMENT_INVALID', 'set', 'k'],
       ['ARGUMENT_INVALID', 'addPeer', 'no url at all'],
       ['BUCKET_UNKNOWN', 'get', 'k', { bucket: 'nowhere' }],

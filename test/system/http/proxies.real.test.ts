@@ -93,8 +93,8 @@ describe.each(['nginx', 'haproxy'] as const)(
 
     test('passes the largest value, and rejects a larger body with 413', async () => {
       const makeValue = (bytes: number): string => `"${'x'.repeat(bytes - 2)}"`;
-      expect((await send('PUT', '/key/large', makeValue(2 ** 20))).status).toBe(200);
-      for (const bytes of [2 ** 21, 20e6, 20e6, 20e6]) {
+      expect((await send('PUT', '/key/large', makeValue(2 ** 23))).status).toBe(200);
+      for (const bytes of [9e6, 20e6, 20e6, 20e6]) {
         const { status } = await send('PUT', '/key/large', makeValue(bytes), { connection: 'keep-alive' });
         expect(status).toBe(413);
       }

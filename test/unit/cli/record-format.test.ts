@@ -35,7 +35,7 @@ describe('parseLine', () => {
     ['{"key":"a","value":1,"ttl":5}', /unknown field "ttl"/],
     ['{"key":"a","value":1,"value":2}', /"value" occurs twice/],
     ['{"key":"","value":1}', /must not be empty/],
-    [`{"key":"${'a'.repeat(1025)}","value":1}`, /1025 bytes/],
+    [`{"key":"${'a'.repeat(8193)}","value":1}`, /8193 bytes/],
     ['{"key":"\\ud800","value":1}', /surrogate/],
     [`{"key":"a","value":"${'x'.repeat(99)}"}`, /101 bytes/],
     [`{"key":"a","value":"${'é'.repeat(50)}"}`, /102 bytes/],

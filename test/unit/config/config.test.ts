@@ -51,7 +51,7 @@ describe('defaults', () => {
       },
       leader: { heartbeatMs: 100, electionTimeoutMs: 500 },
       limits: {
-        valueBytes: 1048576,
+        valueBytes: 8388608,
         valueDepth: 256,
         links: 256,
         clients: 1000,
@@ -81,7 +81,7 @@ describe('defaults', () => {
           connections: 32,
           pendingRequests: 100,
         },
-        watchesPerClient: 1000,
+        watchesPerClient: 10_000,
         valueCacheBytes: 2 ** 24,
         pendingWrites: 10000,
         heapPercent: 65,

@@ -44,9 +44,9 @@ test.each<[what: string, most: number, build: (count: number) => Fields, problem
   ['connectors of one bucket', 64, withConnectors, /connectors: .*at most 64/],
   [
     'characters of a prefix',
-    512,
+    4096,
     (n) => withConnectors(1, 'é'.repeat(n)),
-    /c0\.from\.prefix: .*at most 1024/,
+    /c0\.from\.prefix: .*at most 8192/,
   ],
 ])('%s: accepts %i, and refuses one more', (_, most, build, problem) => {
   expect(() => parseConfig({ port: 1, ...build(most) })).not.toThrow();

@@ -23,7 +23,7 @@ const nestedArrays = (levels: number): unknown => {
 };
 
 describe('checkKey', () => {
-  test.each(['a', ' ', '\u0000', '__proto__', '𝄞', '\uffff', 'k'.repeat(1024), 'é'.repeat(512)])(
+  test.each(['a', ' ', '\u0000', '__proto__', '𝄞', '\uffff', 'k'.repeat(8192), 'é'.repeat(4096)])(
     'accepts %.20j',
     (key) => {
       expect(() => checkKey(key)).not.toThrow();
@@ -38,7 +38,7 @@ describe('checkKey', () => {
     ['', 'KEY_INVALID', /must not be empty/],
     ['\ud834', 'KEY_INVALID', /surrogate/],
     ['a\udd1eb', 'KEY_INVALID', /surrogate/],
-    ['é'.repeat(513), 'KEY_INVALID', /1026 bytes.*1024/],
+    ['é'.repeat(4097), 'KEY_INVALID', /8194 bytes.*8192/],
   ])('rejects %.20p with %s', (key, code, message) => {
     const error = catchError(() => checkKey(key));
     expect(error.code).toBe(code);

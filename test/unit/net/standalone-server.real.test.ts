@@ -161,7 +161,7 @@ describe('StandaloneHttpServer', () => {
     const nonsense = [
       'nonsense\r\n\r\n',
       'GET / HTTP/1.1\r\n\r\n',
-      `GET / HTTP/1.1\r\nHost: a\r\nX: ${'a'.repeat(40_000)}\r\n\r\n`,
+      `GET / HTTP/1.1\r\nHost: a\r\nX: ${'a'.repeat(80_000)}\r\n\r\n`,
     ];
     const responses = await Promise.all(nonsense.map((text) => exchange(port, text)));
     const statusLines = responses.map((text) => text.slice(0, 12));

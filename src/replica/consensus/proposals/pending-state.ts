@@ -7,15 +7,11 @@ import type { WriteContent } from '../../../model/policies/policy.ts';
 import type { Frame } from '../../../protocol/frame/frame.ts';
 import { buildFrames } from '../../../protocol/frame/frame-builder.ts';
 import { MAX_KEY_BYTES } from '../../../model/base/ids.ts';
+import { MAX_VALUE_BYTES } from '../../../model/base/stored-value.ts';
 import type { ReplicaCore } from '../../core/replica-core.ts';
 import { checkMemory } from '../../core/memory-pressure.ts';
 import type { Turn } from '../../core/turn.ts';
-import {
-  MAX_TRANSACTION_BYTES,
-  MAX_CONSENSUS_VALUE_BYTES,
-  createTooLargeError,
-  weighWrite,
-} from '../limits.ts';
+import { MAX_TRANSACTION_BYTES, createTooLargeError, weighWrite } from '../limits.ts';
 import type { RaftLog } from '../raft-log.ts';
 import { KeyLocks } from '../transactions/key-locks.ts';
 
@@ -121,8 +117,8 @@ export function checkAndWeigh(entry: Entry): number {
   if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed()) {
     throw new RumeurError('KEY_INVALID', 'a key, name or id is too long or contains invalid Unicode');
   }
-  if (valueBytes > MAX_CONSENSUS_VALUE_BYTES) {
-    throw createTooLargeError('value', valueBytes, MAX_CONSENSUS_VALUE_BYTES);
+  if (valueBytes > MAX_VALUE_BYTES) {
+    throw createTooLargeError('value', valueBytes, MAX_VALUE_BYTES);
   }
   return weighWrite(entry);
 }

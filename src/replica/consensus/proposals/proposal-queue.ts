@@ -1,5 +1,8 @@
+import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.ts';
+import { findExcessOfCommand } from '../../../protocol/protocol-18-limits.ts';
+import { findUpgradeError } from '../../core/outdated-peers.ts';
 import type { Turn } from '../../core/turn.ts';
 import { CALL_PROTECTION_MS, canPush, isClosedAsUnused, type Link } from '../../../protocol/link-state.ts';
 import type { Forward, ForwardResult } from '../../../protocol/messages.ts';
@@ -16,6 +19,9 @@ import type { ReadBarrier } from '../read-barrier.ts';
 
 /** The code with which a peer that is no longer a voter declines a forwarded command. No client sees it. */
 const DECLINED = 'BUCKET_UNAVAILABLE';
+
+/** An upper bound for the response that lists the locks. */
+const LOCK_LIST_BYTES = 4 * 2 ** 20;
 
 /** A command whose caller is waiting for the result. */
 export interface PendingProposal {
@@ -69,6 +75,11 @@ export class ProposalQueue {
 
   /** Queues a command from a local caller. */
   submit(turn: Turn, request: number, command: LeaderCommand, withinMs: number): void {
+    const upgradeError = findUpgradeError(this.#context.core, findExcessOfCommand(command));
+    if (upgradeError) {
+      turn.reply(request, upgradeError);
+      return;
+    }
     this.#enqueue(turn, { command, request, withinMs }, (later, outcome) => {
       if (outcome instanceof RumeurError) later.reply(request, outcome);
       else later.reply(request, { kind: 'commandResult', result: outcome });
@@ -328,13 +339,13 @@ export class ProposalQueue {
 /** Estimates the memory that a queued command or its response needs, in bytes. */
 function measureCommand(command: LeaderCommand): number {
   if (command.do === 'read' && command.keys) return command.keys.reduce((sum, key) => sum + key.length, 0);
-  if (command.do === 'locks') return MAX_TRANSACTION_BYTES;
+  if (command.do === 'locks') return LOCK_LIST_BYTES;
   if (!('ops' in command)) return 0;
-  let bytes = 'checks' in command ? JSON.stringify(command.checks).length : 0;
+  let bytes = 'checks' in command ? Buffer.byteLength(JSON.stringify(command.checks)) : 0;
   for (const op of command.ops) {
     const { value = null, ...options } = op as { readonly value?: string | null };
     // The key is counted as part of `options`.
-    bytes += weighWrite({ key: '', value }) + JSON.stringify(options).length;
+    bytes += weighWrite({ key: '', value }) + Buffer.byteLength(JSON.stringify(options));
   }
   return bytes;
 }

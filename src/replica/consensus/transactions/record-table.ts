@@ -5,7 +5,7 @@ import type { Turn } from '../../core/turn.ts';
 import { getCoordinatorTimeoutMs, type GroupContext } from '../group-context.ts';
 import {
   createTooLargeError,
-  MAX_CONSENSUS_VALUE_BYTES,
+  MAX_PREPARED_PART_BYTES,
   MAX_PENDING_TRANSACTIONS,
   MAX_PREPARED_BYTES,
   roundDeadline,
@@ -77,8 +77,8 @@ export class RecordTable {
   add(turn: Turn, record: TransactionRecord, transferMs: number): void {
     const value = JSON.stringify(record);
     const bytes = Buffer.byteLength(value);
-    if (bytes > MAX_CONSENSUS_VALUE_BYTES) {
-      throw createTooLargeError('prepared part of the transaction', bytes, MAX_CONSENSUS_VALUE_BYTES);
+    if (bytes > MAX_PREPARED_PART_BYTES) {
+      throw createTooLargeError('prepared part of the transaction', bytes, MAX_PREPARED_PART_BYTES);
     }
     if (this.#rows.size >= MAX_PENDING_TRANSACTIONS || this.#bytes + bytes > MAX_PREPARED_BYTES) {
       throw new RumeurError('OVERLOADED', 'too many transactions are pending; nothing was written', {

@@ -5,6 +5,7 @@ import { checkKeyPart } from '../../../contract/key-value-validation.ts';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
 import { toSetMemberKey, PRESENT } from '../../../model/policies/set.ts';
 import type { LocalOp, WriteOp } from '../../../model/write-op.ts';
+import { MAX_BATCH_BYTES } from '../../../protocol/limits.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.ts';
 import type { BucketEngine, KvDependencies } from './bucket-engine.ts';
@@ -55,6 +56,7 @@ export class SetEngine implements BucketEngine {
     { key: setKey, members, areIn: isAdding }: SetMembersOp,
     idempotencyKey?: string,
   ): Promise<number> {
+    checkRepeatedKey(setKey, members.length);
     const ops = members.map((member) => {
       const key = toSetMemberKey(setKey, member);
       checkKeyPart(key, 'the key together with the member');
@@ -157,6 +159,17 @@ export async function deleteSet(
     batch = [];
   } while (after !== undefined);
   return last;
+}
+
+/** Each stored member repeats the key of its set, so a small call could fill the heap. @throws `TOO_LARGE` */
+function checkRepeatedKey(key: string, memberCount: number): void {
+  const bytes = key.length * memberCount;
+  if (bytes <= MAX_BATCH_BYTES) return;
+  throw new RumeurError(
+    'TOO_LARGE',
+    `the key takes ${bytes} bytes for ${memberCount} members, but one call may write at most ${MAX_BATCH_BYTES}`,
+    { hint: 'nothing was written; split the members across several calls, or use a shorter key' },
+  );
 }
 
 function findLastWrite(results: readonly OpResult[]): WriteResult | undefined {

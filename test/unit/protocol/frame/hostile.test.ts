@@ -92,7 +92,7 @@ const HOSTILE: readonly HostileCase[] = [
   ['with too many keys', { keys: '["k","l","m"]' }, 'invalid keys'],
   ['with a key that is not a string', { keys: '["k",1]' }, 'invalid keys'],
   ['with an empty key', { keys: '["k",""]' }, 'invalid keys'],
-  ['with a key that is too long', { keys: JSON.stringify(['k', 'é'.repeat(513)]) }, 'invalid keys'],
+  ['with a key that is too long', { keys: JSON.stringify(['k', 'é'.repeat(4097)]) }, 'invalid keys'],
   ['with a lone surrogate in a key', { keys: '["k","\\ud800"]' }, 'invalid keys'],
   ...INVALID_UTF8.map((form): HostileCase => [
     `with a key of the bytes ${Buffer.from(form).toString('hex')}`,
