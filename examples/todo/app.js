@@ -1,20 +1,29 @@
 import { connect } from 'rumeur/client';
 import { openLocal } from 'rumeur/local';
+import { find, ignoreSecondClick, isEdited, renderList } from './dom.js';
 
 /** @typedef {{ title: string, done: boolean }} Todo */
 /** @typedef {import('rumeur/local').RejectedWrite<Todo>} RejectedWrite */
 
-/** @type {(selector: string, parent?: ParentNode) => HTMLInputElement} */
-const find = (selector, parent = document) => /** @type {any} */ (parent.querySelector(selector));
+/** The code and the message of an error are for developers. @type {Record<string, string>} */
+const REASONS = {
+  CONFLICT: 'Another device has changed this task.',
+  LOST: 'The server has lost this task.',
+  EVICTED: 'The browser has deleted this edit.',
+  TOO_LARGE: 'This task is too long.',
+  DISK_FULL: 'The storage is full.',
+  PEER_UNREACHABLE: 'Your edits wait on this device.',
+};
 
-/** @param {Error} error */
-function showError(error) {
-  find('[role=alert]').textContent = error.message;
-}
-addEventListener('error', (event) => showError(event.error));
-addEventListener('unhandledrejection', (event) => showError(event.reason));
+/** @param {{ code?: string } | undefined} error */
+const explain = (error) => REASONS[error?.code ?? ''] ?? 'Something went wrong.';
 
-navigator.serviceWorker.register('service-worker.js').catch(showError);
+addEventListener('error', (event) => showNotice(explain(event.error)));
+addEventListener('unhandledrejection', (event) => showNotice(`Not saved. ${explain(event.reason)}`));
+addEventListener('mousedown', ignoreSecondClick, { capture: true });
+addEventListener('click', ignoreSecondClick, { capture: true });
+
+navigator.serviceWorker.register('service-worker.js').catch(console.error);
 
 /** @type {import('rumeur/local').LocalBucket<Todo>} */
 const todos = await openLocal({
@@ -24,129 +33,146 @@ const todos = await openLocal({
   connect: () => connect(location.origin, { timeoutMs: 3000 }),
 });
 
+// A page cannot finish a write while it closes. So each keystroke stores a draft, which the next load takes up.
+const newTask = find('form input');
+newTask.value = localStorage.getItem('new task') ?? '';
+newTask.oninput = () => localStorage.setItem('new task', newTask.value);
+for (const [key, draft] of Object.entries(localStorage)) {
+  if (key.startsWith('todo:')) saveTitle(key, JSON.parse(draft));
+}
+
 todos.subscribe(render);
 render();
 find('fieldset').disabled = false;
 
 find('form').onsubmit = async (event) => {
   event.preventDefault();
-  const input = find('form input');
-  const title = input.value.trim();
-  input.value = '';
   // The entries are in key order, so the time in the key sorts the list.
-  await todos.set(`todo:${Date.now()}:${crypto.randomUUID()}`, { title, done: false });
+  const key = `todo:${Date.now()}:${crypto.randomUUID()}`;
+  const title = newTask.value.trim();
+  newTask.value = '';
+  try {
+    await todos.set(key, { title, done: false });
+  } catch (error) {
+    newTask.value = `${title} ${newTask.value}`.trim();
+    throw error;
+  } finally {
+    localStorage.setItem('new task', newTask.value);
+  }
 };
 
-/** Changes some fields, and takes the others from the newest copy. @param {string} key @param {Partial<Todo>} fields */
-async function update(key, fields) {
-  const todo = todos.get(key);
-  if (todo) await todos.set(key, { ...todo, ...fields });
+/**
+ * `base` is the task that the user saw before typing. If another device has renamed it since, the write is rejected.
+ * @param {string} key @param {{ text: string, base: Todo }} draft
+ */
+async function saveTitle(key, { text, base }) {
+  const title = text.replaceAll('\n', ' ').trim();
+  if (title && title !== base.title) await todos.set(key, { ...base, title }, { base });
+  localStorage.removeItem(key);
 }
 
-/** `defaultValue` is the title that the user saw before typing. @param {HTMLInputElement} input */
-function isEdited(input) {
-  return input.value !== input.defaultValue;
+/** @param {string} key @param {Todo | undefined} todo */
+function store(key, todo) {
+  const options = { base: todos.get(key) };
+  return todo ? todos.set(key, todo, options) : todos.delete(key, options);
 }
 
-/** @param {string} key @param {HTMLInputElement} input @param {boolean} done */
-async function saveTitle(key, input, done) {
-  if (!isEdited(input)) return;
-  const title = input.value.trim();
-  // Another device may have changed the title while the user typed.
-  const base = { title: input.defaultValue, done };
-  input.value = base.title;
-  if (title) await todos.set(key, { title, done }, { base });
-  render();
+/** @param {string} text @param {() => unknown} [undo] */
+function showNotice(text, undo) {
+  find('#notice span').textContent = text;
+  find('#undo').hidden = !undo;
+  find('#undo').onclick = () => undo?.();
 }
 
-/** @param {RejectedWrite} write */
-async function keep(write) {
-  const [change] = write.changes;
-  const current = todos.get(change.key);
-  // The rejected value is old. If the titles conflict, its `done` must not replace a newer one.
-  const isRename = 'value' in change && current && current.title !== change.value.title;
-  if (isRename) await update(change.key, { title: change.value.title });
-  else await todos.batch(write.changes);
-  await todos.dismiss(write.id);
+/** @param {string} verb @param {string} key @param {Todo | undefined} discarded */
+function offerUndo(verb, key, discarded) {
+  showNotice(`${verb}: ${describe(discarded)}`, async () => {
+    await store(key, discarded);
+    showNotice('');
+    (find(`#todos [data-key="${CSS.escape(key)}"] input`) ?? newTask).focus();
+  });
+  // The button that had the focus has left with its row.
+  find('#undo').focus();
 }
 
 function render() {
   const { entries, status, error, pending, rejected } = todos.getSnapshot();
-  let state = status === 'live' ? 'Online' : 'Connecting…';
-  if (error) state = error.code === 'PEER_UNREACHABLE' ? 'Offline' : 'Not syncing';
-  const waiting = pending === 1 ? '1 edit waits' : `${pending} edits wait`;
-  find('output').textContent = pending > 0 ? `${state} · ${waiting}` : state;
-  find('output').classList.toggle('online', state === 'Online');
-  find('#reason').textContent = error?.message ?? '';
-  renderList('#todos', '#todo-row', new Map(entries.map((entry) => [entry.key, entry])), renderTodo);
-  const writes = new Map(rejected.map((write) => [write.id, write]));
-  renderList('#rejected', '#rejected-row', writes, renderRejected);
-}
-
-/**
- * Updates the rows in place, so that they keep the focus and the text that the user is typing.
- * @template Item
- * @param {string} list @param {string} template @param {Map<string, Item>} items
- * @param {(row: Element, item: Item) => void} renderRow
- */
-function renderList(list, template, items, renderRow) {
-  for (const row of [...find(list).children]) {
-    const input = find('[type=text]', row);
-    const isTyping = input && isEdited(input);
-    if (!items.has(row.id) && !isTyping) row.remove();
-  }
-  /** @type {Element | undefined} */
-  let previous;
-  for (const [id, item] of items) {
-    const row = document.getElementById(id) ?? createRow(template, id);
-    if (!row.isConnected && previous) previous.after(row);
-    if (!row.isConnected) find(list).prepend(row);
-    renderRow(row, item);
-    previous = row;
-  }
-}
-
-/** @param {string} template @param {string} id */
-function createRow(template, id) {
-  const { content } = /** @type {HTMLTemplateElement} */ (document.querySelector(template));
-  return Object.assign(document.importNode(content.children[0], true), { id });
+  const cards = Map.groupBy(rejected, (write) => write.changes[0].key);
+  const state = [status === 'live' ? 'Online' : 'Connecting…'];
+  if (error) state[0] = error.code === 'PEER_UNREACHABLE' ? 'Offline' : 'Not syncing';
+  if (pending > 0) state.push(pending === 1 ? '1 edit waits' : `${pending} edits wait`);
+  if (cards.size > 0) state.push(`${cards.size} not saved`);
+  find('output').textContent = state.join(' · ');
+  find('output').classList.toggle('online', state.join() === 'Online');
+  find('#reason').textContent = error ? explain(error) : '';
+  if (error) console.warn(error);
+  renderList('todos', new Map(entries.map((entry) => [entry.key, entry])), renderTodo);
+  renderList('rejected', cards, renderRejected);
 }
 
 /** @param {Element} row @param {import('rumeur/local').LocalEntry<Todo>} entry */
 function renderTodo(row, { key, value, isPending }) {
-  const checkbox = find('[type=checkbox]', row);
+  const checkbox = find('input', row);
   checkbox.ariaLabel = value.title;
   checkbox.checked = value.done;
-  checkbox.onchange = () => update(key, { done: checkbox.checked });
+  checkbox.onchange = () => todos.patch(key, { done: checkbox.checked });
 
-  const input = find('[type=text]', row);
-  if (!isEdited(input) && input.value !== value.title) {
-    input.defaultValue = value.title;
-    input.value = value.title;
+  const field = find('textarea', row);
+  if (!isEdited(field) && field.value !== value.title) {
+    field.defaultValue = value.title;
+    field.value = value.title;
   }
-  input.onblur = () => saveTitle(key, input, value.done);
-  input.oninput = render;
-  input.onkeydown = (event) => {
-    if (event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
-    if (event.key === 'Escape') input.value = input.defaultValue;
-    input.blur();
+  const readDraft = () => ({ text: field.value, base: { ...value, title: field.defaultValue } });
+  field.oninput = () => localStorage.setItem(key, JSON.stringify(readDraft()));
+  field.onblur = async () => {
+    const draft = readDraft();
+    await saveTitle(key, draft);
+    field.defaultValue = draft.text;
     render();
+  };
+  field.onkeydown = (event) => {
+    if (event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
+    event.preventDefault();
+    if (event.key === 'Escape') field.value = field.defaultValue;
+    field.blur();
   };
 
   find('small', row).hidden = !isPending;
   find('button', row).ariaLabel = `Delete ${value.title}`;
-  find('button', row).onclick = () => todos.delete(key);
+  find('button', row).onclick = async () => {
+    await todos.delete(key);
+    offerUndo('Deleted', key, value);
+  };
 }
 
-/** @param {Element} row @param {RejectedWrite} write */
-function renderRejected(row, write) {
-  const [change] = write.changes;
-  const cause = write.code === 'CONFLICT' ? 'a conflict' : write.code;
-  find('strong', row).textContent = `Not saved: ${cause}`;
-  find('.mine', row).textContent = describe('value' in change ? change.value : undefined);
-  find('.theirs', row).textContent = describe(todos.get(change.key));
-  find('.primary', row).onclick = () => keep(write);
-  find('.drop', row).onclick = () => todos.dismiss(write.id);
+/** @param {Element} card @param {RejectedWrite[]} writes the rejected writes of one task, oldest first */
+function renderRejected(card, writes) {
+  const { key } = writes[0].changes[0];
+  const versions = writes.map(({ changes: [change] }) => ('value' in change ? change.value : undefined));
+  const theirs = todos.get(key);
+  let mine = versions.at(-1);
+  // If the titles conflict, the old `done` of the rejected write must not replace a newer one.
+  if (mine && theirs && mine.title !== theirs.title) mine = { ...theirs, title: mine.title };
+  const earlier = new Set(
+    versions.map((todo) => todo?.title).filter((title) => title && title !== mine?.title),
+  );
+
+  find('strong', card).textContent = `Not saved. ${explain(writes.at(-1))}`;
+  find('.mine', card).textContent = describe(mine);
+  find('.earlier', card).textContent =
+    earlier.size > 0 ? `Your earlier titles: ${[...earlier].join(', ')}` : '';
+  find('.theirs', card).textContent = describe(theirs);
+
+  const dismiss = () => Promise.all(writes.map(({ id }) => todos.dismiss(id)));
+  find('.keep', card).onclick = async () => {
+    await store(key, mine);
+    await dismiss();
+    offerUndo('Replaced theirs', key, theirs);
+  };
+  find('.drop', card).onclick = async () => {
+    await dismiss();
+    offerUndo('Dropped yours', key, mine);
+  };
 }
 
 /** @param {Todo | undefined} todo */

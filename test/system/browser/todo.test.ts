@@ -3,12 +3,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { eventuallyPasses } from '../../tools/eventually.ts';
 import { ROOT } from '../../tools/markdown.ts';
 import { PeerFixture } from '../../tools/peer-fixture.ts';
 import { findFreePorts } from '../../tools/ports.ts';
 import { launchChromium } from './chromium.ts';
+import { expectAccessible } from './console/visit.ts';
 
 /** Runs the copy of the example in the fixture's folder, which a test may change. */
 async function startExample(fixture: PeerFixture, ports: readonly number[]) {
@@ -42,6 +43,7 @@ async function openDevices(fixture: PeerFixture, titles: string[]) {
   const errors: Error[] = [];
   const open = async (port = 0): Promise<Page> => {
     const page = await browser.newPage();
+    page.setDefaultTimeout(20_000);
     page.on('pageerror', (error) => errors.push(error));
     await page.goto(`http://localhost:${port}`);
     await page.evaluate('navigator.serviceWorker.ready');
@@ -63,7 +65,8 @@ const waitForList = (pages: Page[], status: string, titles: string[]) =>
     }
   });
 
-const findTitle = (page: Page, title: string) => page.locator(`#todos [value="${title}"]`);
+const findTitle = (page: Page, name: string) =>
+  page.locator('#todos li', { has: page.getByRole('checkbox', { name, exact: true }) }).getByRole('textbox');
 const findCheckbox = (page: Page, name: string, checked = false) =>
   page.getByRole('checkbox', { name, checked });
 const findRejected = (page: Page, hasText = '') => page.locator('#rejected li', { hasText });
@@ -78,6 +81,15 @@ async function rename(page: Page, from: string, to: string): Promise<void> {
   await findTitle(page, from).fill(to);
   await page.keyboard.press('Enter');
   await findTitle(page, to).waitFor();
+}
+
+/** The second click follows when the row of the first has gone, as that of a person does. */
+async function doubleClick(button: Locator, row: Locator): Promise<void> {
+  const { mouse } = button.page();
+  await button.click();
+  await row.waitFor({ state: 'detached' });
+  await mouse.down({ clickCount: 2 });
+  await mouse.up({ clickCount: 2 });
 }
 
 test('a device of examples/todo reloads and edits offline, and then keeps or drops each rejected edit', async () => {
@@ -106,7 +118,8 @@ test('a device of examples/todo reloads and edits offline, and then keeps or dro
 
   await toggleNetwork();
   const others = ['Buy green tea', 'Call Ada at noon', 'Book a train'];
-  await waitForList([one, two], 'Online', ['Water the ferns', ...others]);
+  await waitForList([one], 'Online', ['Water the ferns', ...others]);
+  await waitForList([two], 'Online · 2 not saved', ['Water the ferns', ...others]);
   await findCheckbox(one, 'Call Ada at noon', true).waitFor();
   expect(await findRejected(two).count()).toBe(2);
   await findRejected(two, 'Water the roses').getByText('Keep mine').click();
@@ -133,17 +146,110 @@ test('a title that the user is typing survives other edits, and overwrites none'
   await findCheckbox(two, 'Coffee', true).waitFor();
   await two.keyboard.type(' tea\n');
   await findRejected(two, 'Mint tea').waitFor();
-  await waitForList([one, two], 'Online', ['Coffee']);
+  await waitForList([one], 'Online', ['Coffee']);
+  await waitForList([two], 'Online · 1 not saved', ['Coffee']);
   await two.getByText('Drop mine').click();
+  await waitForList([two], 'Online', ['Coffee']);
 
   await findTitle(two, 'Coffee').fill('Black');
   await one.getByLabel('Delete Coffee').click();
   await add(one, 'Milk');
   await findTitle(two, 'Milk').waitFor();
   await two.keyboard.type(' coffee\n');
-  await waitForList([one, two], 'Online', ['Milk']);
+  await waitForList([one], 'Online', ['Milk']);
+  await waitForList([two], 'Online · 1 not saved', ['Milk']);
   await findRejected(two, 'Black coffee').getByText('Keep mine').click();
   await waitForList([one, two], 'Online', ['Black coffee', 'Milk']);
+  expect(errors).toEqual([]);
+}, 120_000);
+
+test('a reload loses neither typed text nor a rejected edit', async () => {
+  await using fixture = new PeerFixture();
+  const { one, two, errors } = await openDevices(fixture, ['Tea']);
+
+  await two.getByLabel('New task').fill('Call A');
+  await findTitle(two, 'Tea').fill('Green tea');
+  await two.reload();
+  await waitForList([one, two], 'Online', ['Green tea']);
+  expect(await two.getByLabel('New task').inputValue()).toBe('Call A');
+
+  await findTitle(two, 'Green tea').fill('Mint tea');
+  await rename(one, 'Green tea', 'Coffee');
+  await findCheckbox(two, 'Coffee').waitFor();
+  await two.reload();
+  await findRejected(two, 'Mint tea').waitFor();
+  await two.reload();
+  await findRejected(two, 'Mint tea').getByText('Drop mine').click();
+  await waitForList([one, two], 'Online', ['Coffee']);
+
+  await findTitle(two, 'Coffee').fill('Cocoa');
+  await two.keyboard.press('Escape');
+  await two.reload();
+  await add(two, 'Milk');
+  await waitForList([one, two], 'Online', ['Coffee', 'Milk']);
+  expect(errors).toEqual([]);
+}, 120_000);
+
+test('a double click affects one row, and can be undone', async () => {
+  await using fixture = new PeerFixture();
+  const { one, two, toggleNetwork, errors } = await openDevices(fixture, ['A', 'B', 'C']);
+
+  await doubleClick(one.getByLabel('Delete A'), findTitle(one, 'A'));
+  await add(one, 'D');
+  await waitForList([one, two], 'Online', ['B', 'C', 'D']);
+  await one.getByRole('button', { name: 'Undo' }).click();
+  await waitForList([one, two], 'Online', ['A', 'B', 'C', 'D']);
+
+  await toggleNetwork();
+  for (const title of ['A', 'B', 'C']) {
+    await rename(one, title, `${title}1`);
+    await rename(two, title, `${title}2`);
+  }
+  await toggleNetwork();
+  await waitForList([two], 'Online · 3 not saved', ['A1', 'B1', 'C1', 'D']);
+  await doubleClick(findRejected(two, 'A2').getByText('Keep mine'), findRejected(two, 'A2'));
+  await doubleClick(findRejected(two, 'B2').getByText('Drop mine'), findRejected(two, 'B2'));
+  await waitForList([two], 'Online · 1 not saved', ['A2', 'B1', 'C1', 'D']);
+  // The focus has moved to Undo.
+  await two.keyboard.press('Enter');
+  await waitForList([two], 'Online · 1 not saved', ['A2', 'B2', 'C1', 'D']);
+  await findCheckbox(two, 'B2').and(two.locator(':focus')).waitFor();
+  expect(errors).toEqual([]);
+}, 120_000);
+
+test('the rejected edits of a task share one card, which a phone shows above a long list', async () => {
+  await using fixture = new PeerFixture();
+  const long = 'Ask the neighbours whether they can water the plants during the holidays';
+  const others = [long, ...Array.from({ length: 10 }, (_, i) => `Task ${i}`)];
+  const { one, two, toggleNetwork, errors } = await openDevices(fixture, [...others, 'Tea']);
+  await two.setViewportSize({ width: 320, height: 568 });
+
+  await toggleNetwork();
+  await rename(two, 'Tea', 'Green tea');
+  await findCheckbox(two, 'Green tea').click();
+  await rename(two, 'Green tea', 'Mint tea');
+  await one.getByLabel('Delete Tea').click();
+  await waitForList([one], 'Online', others);
+  await toggleNetwork();
+  await findRejected(two, 'Mint tea').waitFor();
+  expect(await findRejected(two).count()).toBe(1);
+  expect(await findRejected(two).textContent()).toContain('Green tea');
+  await waitForList([two], 'Online · 1 not saved', others);
+  expect((await two.locator('output').boundingBox())?.y).toBeGreaterThanOrEqual(0);
+  await two.evaluate('scrollTo(0, 0)');
+  expect((await two.getByText('Keep mine').boundingBox())?.y).toBeLessThan(500);
+  const fitsItsField = `(({ scrollWidth, clientWidth, scrollHeight, clientHeight }) =>
+    scrollWidth <= clientWidth && scrollHeight <= clientHeight)(document.querySelector('[aria-label=Title]'))`;
+  expect(await two.evaluate(fitsItsField)).toBe(true);
+  await expectAccessible(two);
+
+  await two.getByText('Keep mine').click();
+  await waitForList([one, two], 'Online', [...others, 'Mint tea']);
+  await findCheckbox(one, 'Mint tea', true).waitFor();
+
+  await two.getByLabel('New task').fill('x'.repeat(2 ** 20));
+  await two.keyboard.press('Enter');
+  await findRejected(two).getByText('Not saved. This task is too long.').waitFor();
   expect(errors).toEqual([]);
 }, 120_000);
 
