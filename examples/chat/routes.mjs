@@ -39,7 +39,7 @@ export function createApp(db, sessions, password) {
   });
 
   app.get('/session', (req, res) => {
-    res.json({ server: db.name, user: req.session.user, draft: req.session.draft });
+    res.json({ server: db.name, user: req.session.user });
   });
 
   app.post('/session', limitLogins, (req, res, next) => {
@@ -58,13 +58,6 @@ export function createApp(db, sessions, password) {
 
   app.delete('/session', (req, res, next) => {
     req.session.destroy((error) => (error ? next(error) : res.clearCookie('chat').sendStatus(204)));
-  });
-
-  // The unsent message follows the user to other processes. A late save cannot undo a logout.
-  app.put('/session/draft', (req, res) => {
-    if (!req.session.user) return res.status(401).json({ error: 'Log in first.' });
-    req.session.draft = typeof req.body?.draft === 'string' ? req.body.draft.slice(0, 500) : '';
-    res.sendStatus(204);
   });
 
   return app.use(handleError);

@@ -40,9 +40,7 @@ await once(server.listen(Number(port), '127.0.0.1'), 'listening');
 await db.set(`online/${name}`, { server: name, url: `http://localhost:${port}` }, { ephemeral: true });
 
 const tick = () =>
-  runNightlyJob(io, db).catch((error) =>
-    console.error(`The nightly job failed: ${error}.`, error.hint ?? ''),
-  );
+  runNightlyJob(db).catch((error) => console.error(`The nightly job failed: ${error}.`, error.hint ?? ''));
 setInterval(tick, 10_000);
 await tick();
 

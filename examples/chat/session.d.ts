@@ -3,6 +3,5 @@ import 'express-session';
 declare module 'express-session' {
   interface SessionData {
     user: string;
-    draft: string;
   }
 }

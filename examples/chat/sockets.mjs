@@ -2,15 +2,21 @@
 /** @import { Request } from 'express' */
 /** @import { Peer } from 'rumeur' */
 /** @import { Server, Socket } from 'socket.io' */
-import { randomUUID } from 'node:crypto';
+import { createId, MESSAGES, readPage, storeMessage } from './messages.mjs';
 
-export const DAY_MS = 86_400_000;
 /** RumeurStore keeps one key with this prefix for each valid session. */
 const SESSIONS = 'session:active:';
 
 /** @param {Server} io @param {Peer} db */
 export function serveSockets(io, db) {
   const online = new Map();
+
+  // Unlike a broadcast, a feed also brings the messages that this process has missed while it was cut off.
+  async function followMessages() {
+    for await (const change of db.changes({ prefix: MESSAGES })) {
+      if (!change.upToDate && !change.deleted) io.local.to('chat').emit('message', change.value);
+    }
+  }
 
   // Each process follows the presence keys, and sends the list to its own sockets.
   async function followPresence() {
@@ -38,40 +44,46 @@ export function serveSockets(io, db) {
     if (!user || !(await db.get(sessionKey))) return socket.disconnect(true);
     if (socket.disconnected) return;
 
-    const sender = { user, server: db.name };
-    socket.on('message', (text) => {
-      if (typeof text !== 'string' || !text.trim()) return;
-      const message = { ...sender, id: `${Date.now()}-${randomUUID()}`, text: text.slice(0, 500) };
-      postMessage(io, db, message).catch(console.error);
-    });
-
     // If this process crashes, its ephemeral keys disappear without any cleanup.
     const key = `online/${db.name}/${socket.id}`;
     socket.on('disconnect', () => db.delete(key).catch(console.error));
     socket.join('chat');
-    await db.set(key, sender, { ephemeral: true });
+    await db.set(key, { user, server: db.name }, { ephemeral: true });
+  }
 
-    const history = await db.entries({ prefix: 'messages/', reverse: true, limit: 50 }).toArray();
-    for (const { value } of history.reverse()) socket.emit('message', value);
+  /** @param {Socket} socket */
+  function serve(socket) {
+    const { user = '' } = /** @type {Request} */ (socket.request).session;
+    const fail = (/** @type {unknown} */ error) => {
+      console.error(error);
+      socket.conn.close(); // The browser reconnects, and repeats its request.
+    };
+    const admitted = admit(socket).catch(fail);
+
+    /** A request can arrive before the socket is admitted. @param {string} event @param {(request: any) => unknown} handle */
+    const answer = (event, handle) =>
+      socket.on(event, async (request, reply) => {
+        try {
+          await admitted;
+          if (socket.rooms.has('chat')) reply(await handle(request));
+        } catch (error) {
+          fail(error);
+        }
+      });
+
+    answer('history', (before) => readPage(db, before));
+    answer('message', async ({ nonce, text }) => {
+      if (typeof nonce !== 'string' || typeof text !== 'string' || !text.trim()) return;
+      const content = { nonce: nonce.slice(0, 100), text: text.slice(0, 500) };
+      await storeMessage(db, { ...content, id: createId(), user, server: db.name });
+    });
+    // The adapter sends a broadcast to the sockets of all processes.
+    socket.on('typing', () => socket.rooms.has('chat') && socket.to('chat').emit('typing', user));
   }
 
   // If a feed fails, the unhandled rejection ends the process, which is safer than missing a logout.
+  followMessages();
   followPresence();
   followLogouts();
-  io.on('connection', (socket) =>
-    admit(socket).catch((error) => {
-      console.error(error);
-      socket.conn.close(); // The browser reconnects.
-    }),
-  );
-}
-
-/**
- * Stores a message for two days, and sends it to the users of all processes. Its id starts with its time.
- * @param {Server} io @param {Peer} db
- * @param {{ id: string, user: string, server: string, text: string }} message
- */
-export async function postMessage(io, db, message) {
-  await db.set(`messages/${message.id}`, message, { ttlMs: 2 * DAY_MS });
-  io.to('chat').emit('message', message);
+  io.on('connection', serve);
 }

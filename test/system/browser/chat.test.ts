@@ -6,9 +6,9 @@ import { type IncomingMessage, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Page, WebSocketRoute } from 'playwright-core';
 import { io } from 'socket.io-client';
-import { eventually } from '../../tools/eventually.ts';
+import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { isLong } from '../../tools/long.ts';
 import { ROOT } from '../../tools/markdown.ts';
 import { findFreePorts } from '../../tools/ports.ts';
@@ -26,6 +26,8 @@ let output = '';
 let lastAddress = 1;
 
 const getUrl = (server: number): string => `http://localhost:${String(ports[server])}`;
+const getPid = (server: number): number =>
+  Number(new RegExp(`chat-${server + 1} .*kill -9 (\\d+)`).exec(output)?.[1]);
 /** The login limit counts by address, so each client gets its own. */
 const takeAddress = (): string => `127.0.0.${++lastAddress}`;
 
@@ -50,38 +52,28 @@ async function startChat(): Promise<void> {
 interface Call {
   readonly cookie?: string;
   readonly localAddress?: string;
+  readonly body?: object;
 }
 
-/** Sends the headers of a request. The returned function sends the body and waits for the response. */
-function open(server: number, method: string, path: string, { cookie = '', localAddress }: Call = {}) {
-  const headers = { cookie, 'content-type': 'application/json', expect: '100-continue' };
-  const sent = request({
-    host: '127.0.0.1',
-    port: ports[server],
-    method,
-    path,
-    headers,
-    localAddress,
-    agent: false,
-  });
-  const responded = once(sent, 'response') as Promise<[IncomingMessage]>;
-  const finish = async (body?: object): Promise<IncomingMessage> => {
-    sent.end(JSON.stringify(body));
-    return (await responded)[0];
-  };
-  return { accepted: once(sent, 'continue'), finish };
+async function call(server: number, method: string, { cookie = '', localAddress, body }: Call) {
+  const headers = { cookie, 'content-type': 'application/json' };
+  const target = { host: '127.0.0.1', port: ports[server], path: '/session' };
+  const sent = request({ ...target, method, headers, localAddress, agent: false });
+  sent.end(JSON.stringify(body));
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  return response;
 }
 
 async function getUser(server: number, cookie: string): Promise<string | undefined> {
-  const response = await open(server, 'GET', '/session', { cookie }).finish();
+  const response = await call(server, 'GET', { cookie });
   return ((await json(response)) as { user?: string }).user;
 }
 
 /** Returns the session cookie. It retries, because a login fails during an election. */
 const logIn = (server: number, user: string, cookie = ''): Promise<string> =>
   eventually(`${user} logs in`, async () => {
-    const login = open(server, 'POST', '/session', { cookie, localAddress: takeAddress() });
-    const { headers } = await login.finish({ user, password: 'gossip' });
+    const body = { user, password: 'gossip' };
+    const { headers } = await call(server, 'POST', { cookie, localAddress: takeAddress(), body });
     return headers['set-cookie']?.[0]?.split(';')[0] ?? '';
   });
 
@@ -123,6 +115,38 @@ async function expectDelivery(sender: Page, text: string, receivers: readonly Pa
   for (const page of receivers) await page.getByRole('log').getByText(text, { exact: true }).waitFor();
 }
 
+/** Sends the messages within one task of the page, which is faster than any user. */
+const submitMessages = (page: Page, texts: readonly string[]): Promise<void> =>
+  page.evaluate(`for (const text of ${JSON.stringify(texts)}) {
+    document.getElementById('text').value = text;
+    document.getElementById('send').click();
+  }`);
+
+const numberTexts = (word: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${word} ${i + 1}`);
+
+/** Waits until the messages that start with `word` are stored, and are exactly these. */
+const waitForMessages = (page: Page, word: string, expected: readonly string[]): Promise<unknown> =>
+  eventuallyPasses(`the messages "${word}" are right`, async () => {
+    const texts = await page.locator('#messages p:has-text("via chat") span').allTextContents();
+    expect(texts.filter((text) => text.startsWith(word))).toEqual(expected);
+  });
+
+/** Logs in on a page whose WebSocket the test can cut, or make deaf. */
+async function visitThroughRelay(server: number, user: string) {
+  const context = await browser.newContext();
+  const relay = { isCut: false, isDeaf: false, socket: undefined as WebSocketRoute | undefined };
+  await context.routeWebSocket(/socket\.io/, (socket) => {
+    relay.socket = socket;
+    if (relay.isCut) void socket.close();
+    else socket.connectToServer().onMessage((data) => relay.isDeaf || socket.send(data));
+  });
+  const page = await visit(server, Promise.resolve(context));
+  await submitLogin(page, user);
+  await page.locator('#messages p').first().waitFor();
+  return { page, relay, [Symbol.asyncDispose]: () => context.close() };
+}
+
 describe('examples/chat', () => {
   const pages = [] as unknown as [Page, Page, Page];
 
@@ -154,32 +178,13 @@ describe('examples/chat', () => {
     const statuses = await eventually('eight attempts finish without an election', async () => {
       const localAddress = takeAddress();
       const attempts = [0, 1, 2, 0, 1, 2, 0, 1].map((server) =>
-        open(server, 'POST', '/session', { localAddress }).finish({ user: 'Eve', password: 'guess' }),
+        call(server, 'POST', { localAddress, body: { user: 'Eve', password: 'guess' } }),
       );
       const codes = (await Promise.all(attempts)).map(({ statusCode }) => statusCode);
       if (codes.includes(503)) return undefined;
       return codes.sort();
     });
     expect(statuses).toEqual([401, 401, 401, 401, 401, 429, 429, 429]);
-  });
-
-  test('a request that saves the session after a logout does not undo the logout', async () => {
-    const cookie = await logIn(0, 'Ada');
-    await waitForUser(cookie, 'Ada');
-    // These requests load the session and then wait for their bodies.
-    const saves = ALL.map((server) => open(server, 'PUT', '/session/draft', { cookie }));
-    await Promise.all(saves.map(({ accepted }) => accepted));
-    await waitForUser(cookie, 'Ada');
-
-    expect((await open(0, 'DELETE', '/session', { cookie }).finish()).statusCode).toBe(204);
-    await waitForUser(cookie, undefined);
-    for (const [server, { finish }] of saves.entries()) {
-      // The status proves that the request had loaded the session before the logout.
-      expect((await finish({ draft: 'late' })).statusCode).toBe(204);
-      // A peer's writes replicate in order, so the late save arrives before this login.
-      await waitForUser(await logIn(server, 'Bob'), 'Bob');
-    }
-    for (const server of ALL) expect(await getUser(server, cookie)).toBeUndefined();
   });
 
   test('a socket needs a session and the origin of the page', async () => {
@@ -228,17 +233,106 @@ describe('examples/chat', () => {
       async () => (await first.locator('#users').getByText('Dan').count()) === 3,
     );
 
+    await first.getByRole('textbox', { name: 'Message' }).fill('A private draft');
     await first.getByRole('button', { name: 'Log out' }).click();
     for (const tab of tabs) await tab.getByRole('button', { name: 'Log in' }).waitFor();
+    await eventually('no cookie is left', async () => (await (await context).cookies()).length === 0);
     await waitForList(pages[0], '#users', ['Ada on chat-1', 'Bob on chat-2', '<i>Eve</i> on chat-3']);
     await (await context).close();
   }, 60_000);
 
+  test('a broadcast shows who is typing at another process', async () => {
+    const [ada, bob] = pages;
+    await eventually('Bob sees it', async () => {
+      await ada.getByRole('textbox', { name: 'Message' }).fill('Hm');
+      return bob.getByText('Ada is typing').isVisible();
+    });
+  });
+
+  test('messages that wait at a paused process keep their order', async () => {
+    const texts = numberTexts('Paused', 8);
+    process.kill(getPid(0), 'SIGSTOP');
+    await submitMessages(pages[0], texts).finally(() => process.kill(getPid(0), 'SIGCONT'));
+    for (const page of pages) await waitForMessages(page, 'Paused', texts);
+  }, 60_000);
+
+  test('a message whose reply was lost is shown once, and in its place', async () => {
+    await using fay = await visitThroughRelay(0, 'Fay');
+    fay.relay.isDeaf = true;
+    await submitMessages(fay.page, ['Repeated 1', 'Repeated 2']);
+    await pages[1].getByText('Repeated 1').waitFor();
+    await submitMessages(pages[1], ['Repeated?']);
+    await waitForMessages(pages[0], 'Repeated', ['Repeated 1', 'Repeated?']);
+    await fay.relay.socket?.close();
+    fay.relay.isDeaf = false;
+    for (const page of [fay.page, ...pages]) {
+      await waitForMessages(page, 'Repeated', ['Repeated 1', 'Repeated?', 'Repeated 2']);
+    }
+  }, 60_000);
+
+  test('a user who was away gets every message, and keeps the place while reading', async () => {
+    await using gus = await visitThroughRelay(1, 'Gus');
+    const { page, relay } = gus;
+    const texts = numberTexts('Missed', 60);
+    relay.isCut = true;
+    await relay.socket?.close();
+    await page.getByRole('status').getByText('chat-2 is unreachable').waitFor();
+    for (const end of [20, 40, 60]) {
+      await submitMessages(pages[0], texts.slice(end - 20, end));
+      await waitForMessages(pages[0], 'Missed', texts.slice(0, end));
+    }
+    relay.isCut = false;
+    await waitForMessages(page, 'Missed', texts);
+    expect(await page.locator('body').textContent()).not.toContain('unreachable');
+
+    await page.reload();
+    await waitForMessages(page, 'Missed', texts.slice(10));
+    await page.getByRole('button', { name: 'Show earlier messages' }).click();
+    await waitForMessages(page, 'Missed', texts);
+    expect(await page.getByText('Show earlier messages').isVisible()).toBe(false);
+
+    const getTop = async (text: string) => (await page.getByText(text, { exact: true }).boundingBox())?.y;
+    const top = await getTop('Missed 11');
+    expect(top).toBeGreaterThan(0);
+    await expectDelivery(pages[0], 'While Gus reads', [page]);
+    await eventuallyPasses('the text stays', async () =>
+      expect(await getTop('Missed 11')).toBeCloseTo(Number(top), -1),
+    );
+    await expectDelivery(page, 'From Gus', pages);
+    await expectDelivery(pages[0], 'To Gus', [page]);
+    expect(await getTop('To Gus')).toBeLessThan(Number((await page.locator('#compose').boundingBox())?.y));
+
+    await page.setViewportSize({ width: 320, height: 568 });
+    const presence = await page.getByRole('region', { name: 'Presence' }).boundingBox();
+    expect((await page.getByRole('log').boundingBox())?.height).toBeGreaterThan(3 * Number(presence?.height));
+  }, 120_000);
+
+  test('a process that was cut off brings its users the messages of that time', async () => {
+    const [ada, bob] = pages;
+    process.kill(getPid(1), 'SIGSTOP');
+    try {
+      await waitForList(ada, '#servers', ['chat-1', 'chat-3']);
+      await submitMessages(ada, ['Meanwhile']);
+      await waitForMessages(ada, 'Meanwhile', ['Meanwhile']);
+    } finally {
+      process.kill(getPid(1), 'SIGCONT');
+    }
+    await waitForMessages(bob, 'Meanwhile', ['Meanwhile']);
+    await waitForList(ada, '#servers', ['chat-1', 'chat-2', 'chat-3']);
+  }, 60_000);
+
   test('after kill -9, the process and its user leave the lists, and the chat continues', async () => {
     const [ada, bob, eve] = pages;
-    const pid = Number(/chat-3 .*kill -9 (\d+)/.exec(output)?.[1]);
+    const unsent = ['Unsent; é=1', `Unsent ${'語'.repeat(493)}`];
+    const readDot = (name: string) =>
+      eve.evaluate(
+        `getComputedStyle(document.querySelector('#servers li:has([href="${name}"])'), '::before').backgroundColor`,
+      );
+    const green = await readDot(getUrl(2));
+    process.kill(getPid(2), 'SIGSTOP');
+    await submitMessages(eve, unsent);
     const killedAt = performance.now();
-    process.kill(pid, 'SIGKILL');
+    process.kill(getPid(2), 'SIGKILL');
     for (const page of [ada, bob]) {
       await waitForList(page, '#users', ['Ada on chat-1', 'Bob on chat-2']);
       await waitForList(page, '#servers', ['chat-1', 'chat-2']);
@@ -248,7 +342,13 @@ describe('examples/chat', () => {
     if (isLong) expect(elapsedMs).toBeLessThan(5000);
 
     await eve.getByRole('status').getByText('chat-3 is unreachable').waitFor();
+    expect(await eve.getByText('not sent yet').count()).toBe(2);
+    expect(await readDot(getUrl(2))).not.toBe(green);
+    await eve.getByRole('textbox', { name: 'Message' }).fill('Typed after the kill');
+    await eve.keyboard.press('Enter');
     await eve.getByRole('link', { name: 'chat-1' }).click();
+    for (const page of pages) await waitForMessages(page, 'Unsent', unsent);
+    expect(await eve.getByRole('textbox', { name: 'Message' }).inputValue()).toBe('Typed after the kill');
     await waitForList(bob, '#users', ['Ada on chat-1', '<i>Eve</i> on chat-1', 'Bob on chat-2']);
     await expectDelivery(eve, 'I am back', pages);
     await logIn(1, 'Dan');
