@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { Browser, Page, WebSocketRoute } from 'playwright-core';
 import { io } from 'socket.io-client';
+import { connect } from '../../../src/client/connect.ts';
 import { eventually, eventuallyPasses } from '../../tools/eventually.ts';
 import { isLong } from '../../tools/long.ts';
 import { ROOT } from '../../tools/markdown.ts';
@@ -188,7 +189,7 @@ describe('examples/chat', () => {
   });
 
   test('a socket needs a session and the origin of the page', async () => {
-    const connect = (cookie: string, origin: string): Promise<unknown> => {
+    const openSocket = (cookie: string, origin: string): Promise<unknown> => {
       const extraHeaders = { cookie, origin };
       const socket = io(getUrl(0), {
         transports: ['websocket'],
@@ -202,9 +203,9 @@ describe('examples/chat', () => {
       }).finally(() => socket.close());
     };
     const cookie = await logIn(0, 'Ada');
-    expect(await connect(cookie, getUrl(0))).toBe('admitted');
-    expect(await connect(cookie, 'http://localhost:1')).toBe('refused');
-    expect(await connect('', getUrl(0))).toBe('io server disconnect');
+    expect(await openSocket(cookie, getUrl(0))).toBe('admitted');
+    expect(await openSocket(cookie, 'http://localhost:1')).toBe('refused');
+    expect(await openSocket('', getUrl(0))).toBe('io server disconnect');
   });
 
   test('a message reaches the users of all three processes, as plain text', async () => {
@@ -307,18 +308,11 @@ describe('examples/chat', () => {
     expect((await page.getByRole('log').boundingBox())?.height).toBeGreaterThan(3 * Number(presence?.height));
   }, 120_000);
 
-  test('a process that was cut off brings its users the messages of that time', async () => {
-    const [ada, bob] = pages;
-    process.kill(getPid(1), 'SIGSTOP');
-    try {
-      await waitForList(ada, '#servers', ['chat-1', 'chat-3']);
-      await submitMessages(ada, ['Meanwhile']);
-      await waitForMessages(ada, 'Meanwhile', ['Meanwhile']);
-    } finally {
-      process.kill(getPid(1), 'SIGCONT');
-    }
-    await waitForMessages(bob, 'Meanwhile', ['Meanwhile']);
-    await waitForList(ada, '#servers', ['chat-1', 'chat-2', 'chat-3']);
+  test('a stored message arrives without a broadcast, as after a crash of its process', async () => {
+    await using db = await connect(`http://127.0.0.1:${String(ports[3])}`);
+    const id = `${Date.now()}-1`;
+    await db.set(`messages/${id}`, { id, nonce: '1', user: 'Hal', server: 'chat-4', text: 'Last words' });
+    for (const page of pages) await waitForMessages(page, 'Last words', ['Last words']);
   }, 60_000);
 
   test('after kill -9, the process and its user leave the lists, and the chat continues', async () => {
