@@ -4,6 +4,7 @@ import { resolveCommand, STANDALONE, type CommandName } from './command-registry
 import { PROGRAM_NAME } from './program-name.ts';
 import { DEFAULT_CONFIG_FILE } from './find-default-config.ts';
 import { splitWords } from './split-words.ts';
+import { quoteArgument } from '../src/model/base/quote-argument.ts';
 
 /** The parsed command line, before the command's own arguments are validated. */
 export type Invocation =
@@ -100,7 +101,7 @@ export async function parseArgv(
   if (commandAfterConfig === undefined) return { kind: 'unknown', word: second };
   if (options.help) return { kind: 'help', command: commandAfterConfig };
   if (STANDALONE.has(commandAfterConfig)) {
-    const hint = [PROGRAM_NAME, ...words.omitOperands(1)].join(' ');
+    const hint = [PROGRAM_NAME, ...words.omitOperands(1).map(quoteArgument)].join(' ');
     const message = `${commandAfterConfig} does not take a config (got ${JSON.stringify(first)})`;
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   }

@@ -22,6 +22,7 @@ import type { Options } from '../src/contract/shared-options.ts';
 import { retry } from '../src/plumbing/async/retry.ts';
 import type { EndpointPool } from '../src/client/cluster/endpoint-pool.ts';
 import { RETRY_KEY_PREFIX } from '../src/contract/retry-key-prefix.ts';
+import { quoteArgument } from '../src/model/base/quote-argument.ts';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
@@ -82,13 +83,22 @@ export class CliSession {
 
   /** The start of a command line that targets the same peer, such as `rumeur config1`. Used in hints. */
   get self(): string {
-    return this.#config === undefined ? PROGRAM_NAME : `${PROGRAM_NAME} ${this.#config}`;
+    return this.#config === undefined ? PROGRAM_NAME : `${PROGRAM_NAME} ${quoteArgument(this.#config)}`;
   }
 
-  /** The start of a command line that targets the same peer, also if `--url` names it. */
+  /** The start of a command line that connects to the same peer, with the same address and credentials. */
   get command(): string {
-    const { url } = this.options;
-    return url === undefined ? this.self : `${this.self} --url ${url}`;
+    const { tokenFile, fingerprint, caFile } = this.options;
+    const options = {
+      '--url': this.hasUrl ? this.#urls.join() : undefined,
+      '--token-file': tokenFile,
+      '--fingerprint': fingerprint,
+      '--ca-file': caFile,
+    };
+    const words = Object.entries(options).flatMap(([flag, value]) =>
+      value === undefined ? [] : [flag, quoteArgument(value)],
+    );
+    return [this.self, ...words].join(' ');
   }
 
   /**

@@ -2,7 +2,14 @@ import { RumeurError, toRumeurError } from '../src/model/base/errors.ts';
 import { containsInvitation, parseArgv, type Invocation } from './argv.ts';
 import { exitDespiteHungDisk } from './exit.ts';
 import { EXIT, getExitCode } from './exit-codes.ts';
-import { exitOnOutputError, formatError, flushOutput, printDiagnostic, print } from './output.ts';
+import {
+  exitOnOutputError,
+  formatError,
+  flushOutput,
+  printDiagnostic,
+  print,
+  setHintFormat,
+} from './output.ts';
 import { formatFix } from './format/link-failure.ts';
 import { COMMANDS } from './command-registry.ts';
 import { VERSION } from '../src/model/base/package-version.ts';
@@ -13,6 +20,7 @@ import { findConfig } from './target-peer.ts';
 import { suggestCommand } from './suggest-command.ts';
 import { hasDefaultPeer } from './find-default-config.ts';
 import { findMarkedVariables } from '../src/config/variable-names.ts';
+import { quoteArgument } from '../src/model/base/quote-argument.ts';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -28,6 +36,7 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 async function runCommandLine(argv: readonly string[]): Promise<number> {
+  setHintCommand(`${PROGRAM_NAME} <config>`);
   try {
     Object.assign(process.env, findMarkedVariables(process.env));
     const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
@@ -40,21 +49,26 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
     const invocation = await parseArgv(argv, defaultUrl, hasDefaultPeer());
     return await runInvocation(invocation, defaultUrl);
   } catch (thrown) {
-    return reportFailure(thrown, `${PROGRAM_NAME} <config>`);
+    return reportFailure(thrown);
   }
 }
 
-/** Returns the exit code. @param command the start of a command line that targets the peer, for the hint */
-function reportFailure(thrown: unknown, command: string): number {
+/** @param command the start of a command line that targets the peer */
+function setHintCommand(command: string): void {
+  setHintFormat((text) => formatFix(text, hidePasswords(command)));
+}
+
+/** Returns the exit code. */
+function reportFailure(thrown: unknown): number {
   const error = toRumeurError(thrown);
-  printDiagnostic(hidePasswords(formatFix(formatError(error), command)));
+  printDiagnostic(hidePasswords(formatError(error)));
   return getExitCode(error.code);
 }
 
 /** Any error can quote an argument, and any argument can be a URL with a password. */
 function hidePasswords(text: string): string {
   let hidden = text;
-  for (const argument of process.argv) {
+  for (const argument of [...process.argv, process.env['RUMEUR_URL'] ?? '']) {
     const credentials = /:\/\/([^:/]*:.*@)/.exec(argument)?.[1];
     if (credentials !== undefined) hidden = hidden.replaceAll(credentials, '***@');
   }
@@ -80,10 +94,11 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
   const { command } = await COMMANDS[invocation.command].load();
   const { args, options, globals } = parseCommand(invocation.command, command, invocation.rest);
   const cliSession = new CliSession(invocation.config, globals, defaultUrl);
+  setHintCommand(cliSession.command);
   try {
     return (await command.run({ arguments: args, options, cliSession })) ?? EXIT.done;
   } catch (thrown) {
-    return reportFailure(thrown, cliSession.command);
+    return reportFailure(thrown);
   } finally {
     cliSession.close();
   }
@@ -100,8 +115,9 @@ function incompleteCommandError(word: string): RumeurError {
     const looksLikePath = /[./\\]/.test(word);
     return looksLikePath && error instanceof RumeurError ? error : unknownCommandError(word);
   }
+  const command = `${PROGRAM_NAME} ${quoteArgument(word)}`;
   return new RumeurError('ARGUMENT_INVALID', `missing command after the config ${JSON.stringify(word)}`, {
-    hint: `add a command, for example \`${PROGRAM_NAME} ${word} start\` or \`${PROGRAM_NAME} ${word} get <key>\``,
+    hint: `add a command, for example \`${command} start\` or \`${command} get <key>\``,
   });
 }
 

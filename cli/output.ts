@@ -1,8 +1,15 @@
 import { fstatSync, writeFileSync } from 'node:fs';
 import { RumeurError } from '../src/model/base/errors.ts';
 import { EXIT } from './exit-codes.ts';
+import { quoteArgument } from '../src/model/base/quote-argument.ts';
 
 let isStdoutFile: boolean | undefined;
+let formatHints = (text: string): string => text;
+
+/** Sets how `printResult` and `printDiagnostic` rewrite the commands in a hint, such as `rumeur <config> status`. */
+export function setHintFormat(format: (text: string) => string): void {
+  formatHints = format;
+}
 
 /** The control characters that do more than lay out text. */
 const TERMINAL_CONTROL = /(?![\t\n]|\r\n)\p{Cc}/gu;
@@ -55,12 +62,12 @@ export function printResult(
   text: string | (() => string),
 ): Promise<void> {
   if (json) return print(`${JSON.stringify(value)}\n`);
-  return print(typeof text === 'string' ? text : text());
+  return print(formatHints(typeof text === 'string' ? text : text()));
 }
 
 /** Writes a line to stderr, with its control characters escaped. Use it for everything that is not a result. */
 export function printDiagnostic(text: string): void {
-  process.stderr.write(`${escapeControlCharacters(text)}\n`);
+  process.stderr.write(`${escapeControlCharacters(formatHints(text))}\n`);
 }
 
 /** Warns if a prefix looks like a glob pattern, which users of other stores may expect to work. */
@@ -68,7 +75,7 @@ export function warnIfPattern(prefix: string | undefined): void {
   if (prefix === undefined) return;
   const wildcardAt = prefix.search(/[*?]/);
   if (wildcardAt < 0) return;
-  const advice = wildcardAt === 0 ? 'omit it' : `use ${prefix.slice(0, wildcardAt)}`;
+  const advice = wildcardAt === 0 ? 'omit it' : `use ${quoteArgument(prefix.slice(0, wildcardAt))}`;
   printDiagnostic(`${JSON.stringify(prefix)} is treated as a key prefix, not as a pattern: ${advice}`);
 }
 

@@ -26,7 +26,7 @@ export const command: CommandModule = {
       const remoteUrl = await findRemoteUrl(target.secureConfig, target.secureConfig.port);
       if (isLoopbackUrl(remoteUrl)) return undefined;
       printDiagnostic(
-        `on another machine, replace ${target.url} with ${remoteUrl}. If the browser warns, compare the certificate with: ${cliSession.command} fingerprint --pem`,
+        `on another machine, replace ${target.url} with ${remoteUrl}. If the browser warns, compare the certificate with: ${cliSession.self} fingerprint --pem`,
       );
     }
     return undefined;

@@ -7,7 +7,6 @@ import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.ts';
 import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.ts';
 import { type CommandModule, usageError } from '../command.ts';
 import { formatGossipStats } from '../format/gossip-stats.ts';
-import { formatFix } from '../format/link-failure.ts';
 import { formatDeciders } from '../format/deciders.ts';
 import { formatLeader } from '../format/leader-status.ts';
 import { formatLatencyTable } from '../format/latency.ts';
@@ -61,9 +60,7 @@ export const command: CommandModule = {
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.ts');
       const cluster = await fetchClusterStatus(client);
-      await printResult(cliSession, cluster, () =>
-        formatFix(formatClusterStatus(cluster), cliSession.command),
-      );
+      await printResult(cliSession, cluster, () => formatClusterStatus(cluster));
       return undefined;
     }
     const { value } = await client.call('status', cliSession.eventOptions());
@@ -71,9 +68,7 @@ export const command: CommandModule = {
     // The text report of a secure peer also lists its unencrypted and refused links.
     const needsMembers = status.fingerprint !== undefined && !cliSession.json;
     const members = needsMembers ? (await client.call('getPeers', {})).value : [];
-    const formatText = (): string =>
-      formatFix(formatStatus(status, status.clock, members), cliSession.command);
-    await printResult(cliSession, status, formatText);
+    await printResult(cliSession, status, () => formatStatus(status, status.clock, members));
     return undefined;
   },
 };

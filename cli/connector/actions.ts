@@ -75,8 +75,8 @@ export async function show(
     Object.keys(CONNECTOR_COLUMNS).map((title) => title.toLowerCase()),
     all.map((status) => Object.values(CONNECTOR_COLUMNS).map((format) => format(status))),
   );
-  await print(table);
-  if (isDetailed) await print(all.map(formatErrors).join(''));
+  const errors = isDetailed ? all.map(formatErrors).join('') : '';
+  await printResult(cliSession, all, table + errors);
 }
 
 function formatErrors({ name, lastError, deadLetterList = [] }: ShownConnector): string {

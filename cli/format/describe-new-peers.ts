@@ -6,6 +6,7 @@ import { isSecure } from '../../src/config/security-mode.ts';
 import type { CliSession } from '../cli-session.ts';
 import { PROGRAM_NAME } from '../program-name.ts';
 import { PACKAGE_ROOT } from '../target-peer.ts';
+import { quoteArgument } from '../../src/model/base/quote-argument.ts';
 
 const JOIN = `${PROGRAM_NAME} join`;
 const START = `${PROGRAM_NAME} start`;
@@ -25,7 +26,9 @@ export async function describeNewPeers(
   if (!isFromConfig) return undefined;
   const config = await cliSession.config();
   if (isSecure(config) || !isLoopbackHost(config.host)) return undefined;
-  const lines = [`here:  ${cliSession.self} removePeer ${url}`, ...steps].map((step) => `    ${step}`);
+  const lines = [`here:  ${cliSession.self} removePeer ${quoteArgument(url)}`, ...steps].map(
+    (step) => `    ${step}`,
+  );
   return [
     '  to edit nothing, link the machines without this peer and its data (each start needs a terminal):',
     ...lines,

@@ -80,7 +80,7 @@ export function formatRecoveryResult(bucket: string, result: QuorumRecoveryResul
   const gaps = '  and some earlier writes, or parts of transactions: this peer was still catching up\n';
   return `The quorum of ${bucket} is recovered, with this peer as its only voter:
 ${formatLogState(result)}${result.complete ? '' : gaps}A single voter tolerates no failures. If the bucket has a configured number of voters, the leader now adds peers that are in sync.
-Check with \`voters ${bucket}\`. Only if voters stay missing, start more peers, wait until they are in sync, and run:
-  voters ${bucket} <this peer> <second> <third>
+Check with \`rumeur <config> voters ${bucket}\`. Only if voters stay missing, start more peers, wait until they are in sync, and run:
+  rumeur <config> voters ${bucket} <this peer> <second> <third>
 `;
 }

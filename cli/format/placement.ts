@@ -79,6 +79,6 @@ export function formatDeletePlan(requestedName: string, details: BucketDetails):
   return `Nothing was done. With --accept-data-loss, every peer deletes ${requestedName} permanently:
   - the data is erased${where}
   - an offline peer erases it when it returns
-  - only a backup or an export can bring it back: export ${name}.ndjson --bucket ${requestedName}
+  - only a backup or an export can bring it back: rumeur <config> export ${name}.ndjson --bucket ${requestedName}
 `;
 }

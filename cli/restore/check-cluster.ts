@@ -115,7 +115,7 @@ async function checkTarget(
   } catch (cause) {
     const { code, message } = toRumeurError(cause);
     if (code !== 'BUCKET_UNKNOWN') throw cause;
-    const hint = `create it with \`bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
+    const hint = `create it with \`rumeur <config> bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
     throw new RumeurError(code, message, { hint, cause });
   }
   if (actual.policy === policy) return actual;

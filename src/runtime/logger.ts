@@ -9,7 +9,7 @@ const DETAILS = ['provenance', 'peer', 'number', 'direction', 'witnesses'];
 
 let formatFix = (fix: string): string => fix;
 
-/** Lets the command line, which runs one peer, rewrite the commands in a `fix` or `hint` as its user types them. */
+/** Lets the command line, which runs one peer, rewrite the commands in a log event as its user types them. */
 export function setFixFormat(format: (fix: string) => string): void {
   formatFix = format;
 }
@@ -47,5 +47,5 @@ export function writeLogEvent(logger: Logger, { level, event, message, fields }:
   const record: Record<string, unknown> = { event, ...fields };
   if (typeof record['fix'] === 'string') record['fix'] = formatFix(record['fix']);
   if (typeof record['hint'] === 'string') record['hint'] = formatFix(record['hint']);
-  logger[level](record, message);
+  logger[level](record, formatFix(message));
 }

@@ -14,6 +14,7 @@ import {
 import { isLoopbackUrl } from '../base/address-checks.ts';
 import { DEMO_CLUSTER, STOP_DEMO_HINT } from '../base/demo-cluster.ts';
 import { DIAL_FAILURES, type DialFailure } from './dial-failures.ts';
+import { quoteArgument } from '../base/quote-argument.ts';
 
 const REFUSALS = [
   'INVITATION_NEEDED',
@@ -91,6 +92,8 @@ function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): L
   return explainUnreachable(reason, ends);
 }
 
+const formatAddress = (url: string | null): string => (url === null ? '<address>' : quoteArgument(url));
+
 const isOtherMachine = ({ url }: LinkEnds): boolean => url !== null && !isLoopbackUrl(url);
 
 /** Whether that peer cannot dial this one, because this one listens on loopback. */
@@ -120,7 +123,7 @@ function explainSilence(message: string, ends: LinkEnds): LinkFailure {
   const steps = [
     `check the address, and open its port (TCP ${port || defaultPort}) in the firewall of that machine`,
     ...listSetupSteps(ends),
-    `if the address is wrong, run \`rumeur <config> removePeer ${url}\` instead`,
+    `if the address is wrong, run \`rumeur <config> removePeer ${formatAddress(url)}\` instead`,
   ];
   return { cause: 'PEER_UNREACHABLE', message, fix: steps.join('; ') };
 }
@@ -177,14 +180,14 @@ function describeInvitation(ends: LinkEnds): string {
 function explainOtherCluster(message: string, { url }: LinkEnds): LinkFailure {
   // eslint-disable-next-line rumeur/no-error-text -- A `goodbye` has no field for the two cluster names.
   const isDemo = message.includes(`'${DEMO_CLUSTER}'`);
-  const fix = `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`;
+  const fix = `if the address is wrong, run \`rumeur <config> removePeer ${formatAddress(url)}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`;
   return { cause: 'CLUSTER_MISMATCH', message, fix: isDemo ? STOP_DEMO_HINT : fix };
 }
 
 const explainUnrelatedCluster = (message: string, { url }: LinkEnds): LinkFailure => ({
   cause: 'CLUSTER_MISMATCH',
   message,
-  fix: `to keep the clusters apart, start the former neighbour at another address, or run \`rumeur <config> removePeer ${url}\` if it is gone. To merge them, run \`rumeur <config> addPeer ${url}\``,
+  fix: `to keep the clusters apart, start the former neighbour at another address, or run \`rumeur <config> removePeer ${formatAddress(url)}\` if it is gone. To merge them, run \`rumeur <config> addPeer ${formatAddress(url)}\``,
 });
 
 export const explainGenerationMismatch = (message: string): LinkFailure => ({
@@ -208,7 +211,7 @@ const explainRefusal = (message: string): LinkFailure => ({
 
 function explainUnreachable(message: string, { url, peer, isOffline }: LinkEnds): LinkFailure {
   if (peer !== undefined && isOffline) return { cause: 'PEER_UNREACHABLE', message, fix: OFFLINE_HINT };
-  const addressFix = `check the address, start that peer and open its port. To forget the address, run \`rumeur <config> removePeer ${url}\``;
+  const addressFix = `check the address, start that peer and open its port. To forget the address, run \`rumeur <config> removePeer ${formatAddress(url)}\``;
   const fix = peer === undefined ? addressFix : describeAbsentPeer(peer);
   return { cause: 'PEER_UNREACHABLE', message, fix };
 }

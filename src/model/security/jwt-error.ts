@@ -11,7 +11,7 @@ const REFUSALS = {
   ],
   'unknown-key': [
     'this peer does not have the key that signed the token',
-    'get a new token; `rumeur doctor` shows whether the peer can load the keys of security.jwt',
+    'get a new token; `rumeur <its config> doctor` shows whether the peer can load the keys of security.jwt',
   ],
   signature: ['the signature of the token is invalid', 'sign with a private key that matches security.jwt'],
   issuer: ['the "iss" of the token is missing or wrong', 'set it to security.jwt.issuer'],

@@ -205,7 +205,7 @@ class Rebuild {
       onLog({ level: 'warn', event: 'restore-incomplete', message: INCONSISTENT_WARNING });
     }
     for (const bucket of listMissing(header)) {
-      const warning = `the backup lacks data of '${bucket}'; \`bucket update ${bucket} --recover\` continues without it`;
+      const warning = `the backup lacks data of '${bucket}'; \`rumeur <config> bucket update ${bucket} --recover\` continues without it`;
       onLog({ level: 'warn', event: 'restore-incomplete', message: warning, fields: { bucket } });
     }
   }

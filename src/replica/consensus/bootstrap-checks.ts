@@ -13,6 +13,7 @@ import type { Turn } from '../core/turn.ts';
 import type { GroupContext, VoterCandidate } from './group-context.ts';
 import { listSeeds, mayBeUnusedIpv6, resolvePeerId } from '../core/peer-addresses.ts';
 import { describeAbsentVoter } from '../../model/base/absent-peer-hints.ts';
+import { quoteArgument } from '../../model/base/quote-argument.ts';
 
 export const STILL_CONNECTING = 'this peer is still connecting to other peers';
 
@@ -24,7 +25,7 @@ export function checkSeedsMet(context: GroupContext, { now }: Turn): string | un
     if (!isAwaited(core, address)) continue;
     if (address.failures === 0) return STILL_CONNECTING;
     const { url } = address.record;
-    return `the seed ${url} is unreachable, and may have the bucket already: start it or, if it is gone for good, run \`rumeur <config> removePeer ${url}\``;
+    return `the seed ${url} is unreachable, and may have the bucket already: start it or, if it is gone for good, run \`rumeur <config> removePeer ${quoteArgument(url)}\``;
   }
   for (const link of activeLinks(core)) {
     const hasBucket = link.shared.has(log.bucket.name);
@@ -52,7 +53,7 @@ export function checkSeedsKnown(core: ReplicaCore): string | undefined {
     // The record of a member shows whether it is a holder.
     if (peer && core.members.get(peer)) continue;
     if (isAwaited(core, seed)) {
-      return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <its config> removePeer\``;
+      return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <its config> removePeer ${quoteArgument(url)}\``;
     }
   }
   return undefined;
@@ -103,7 +104,7 @@ const describeUnreachableHolder = (name: string, peer: PeerId): string =>
   `${name} has a copy of the bucket, but is unreachable: ${describeAbsentVoter(peer)}`;
 
 export const describeDistantHolder = (name: string): string =>
-  `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;
+  `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer <address>\``;
 
 /**
  * Whether a peer announces writes that this peer lacks, which shows that the bucket has had a leader. Writes

@@ -86,7 +86,7 @@ function describeYielded({ log, peers }: GroupContext): string | undefined {
   const bucket = toUserName(log.bucket.name);
   return (
     `the bucket was bootstrapped twice, so ${current.name} has given up its vote in its copy: export that copy, then empty the data directories of the peers that hold it. ` +
-    `To keep it instead, empty those of the other copy, and run \`rumeur <config> voters ${bucket} --recover-quorum\` at ${current.name}`
+    `To keep it instead, empty those of the other copy, and run \`rumeur <its config> voters ${bucket} --recover-quorum\` at ${current.name}`
   );
 }
 

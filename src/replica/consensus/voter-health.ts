@@ -11,6 +11,7 @@ import { seemsReplaced } from '../core/peer-addresses.ts';
 import type { GroupContext } from './group-context.ts';
 import { countQuorum } from './raft-log.ts';
 import type { LeaderRecord } from './system-keys.ts';
+import { quoteArgument } from '../../model/base/quote-argument.ts';
 
 /** Returns the state of a voter as this peer sees it. */
 export function getVoterState(context: GroupContext, voter: Voter): VoterState {
@@ -111,6 +112,6 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   if (replaced.length === 0) {
     return `cannot reach ${down.join(', ')}: restart the voter, or replace it with \`${command} <peer>...\``;
   }
-  const peers = voters.map(({ url, name }) => url ?? name).join(' ');
+  const peers = voters.map(({ url, name }) => quoteArgument(url ?? name)).join(' ');
   return `${lost}. The leader replaces it if its name and address are unchanged. Otherwise run \`${command} ${peers}\``;
 }

@@ -205,7 +205,7 @@ function validate(definition: BucketDefinition): void {
   const issue = error?.issues[0];
   if (issue) {
     const { path, message } = issue;
-    fail(`invalid bucket definition: "${String(path[0])}": ${message}`, 'see `bucket --help`');
+    fail(`invalid bucket definition: "${String(path[0])}": ${message}`, 'see `rumeur help bucket`');
   }
   if (shards !== undefined && getPolicy(policy).usesConsensus) {
     fail('a leader bucket cannot be sharded', 'omit `shards`, or create several leader buckets');

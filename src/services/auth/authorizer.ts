@@ -23,7 +23,7 @@ import type { ThrottledCallers } from './throttled-callers.ts';
 
 export const unauthenticatedError = (reason: string): RumeurError =>
   new RumeurError('UNAUTHENTICATED', reason, {
-    hint: 'create a token with `rumeur token create` or `peer.createToken()`, then pass it to connect as `token`, or send it in the "Authorization: Bearer" header (HTTP) or as `auth: { token }` (Socket.IO)',
+    hint: 'create a token with `rumeur <its config> token create` or `peer.createToken()`, then pass it to connect as `token`, or send it in the "Authorization: Bearer" header (HTTP) or as `auth: { token }` (Socket.IO)',
   });
 
 /** Converts the result of `Principal.getEndReason`. */

@@ -23,7 +23,7 @@ const MAX_SUBJECT_TIMEOUT_MS = 30_000;
 
 export const forbidForJwt = (feature: string): RumeurError =>
   new RumeurError('FORBIDDEN', `a JWT cannot use ${feature}`, {
-    hint: 'make this call in your backend, with a token from `rumeur token create`',
+    hint: 'make this call in your backend, with a token from `rumeur <its config> token create`',
   });
 
 /** A change with a condition may repeat the tags of the value that it replaces. `checkKeptTags` verifies that. */

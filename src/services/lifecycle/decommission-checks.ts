@@ -7,7 +7,7 @@ import { listCompleteHolders } from '../cluster/last-copies.ts';
 import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.ts';
 
 const SILENT_HINT =
-  'start or connect these peers, or run the command at a peer that reaches them. Remove one that is permanently lost with `removePeer <peer> --evict`';
+  'start or connect these peers, or run the command at a peer that reaches them. Remove one that is permanently lost with `rumeur <config> removePeer <peer> --evict`';
 
 export const isShard = (stored: BucketName): boolean => parseStoredName(stored).shard !== undefined;
 
@@ -103,5 +103,5 @@ export function checkOtherRoutes(survey: Survey, self: NamedPeer): void {
 
 const createLastCopyError = ({ name }: NamedPeer, stored: BucketName): RumeurError =>
   new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${toUserName(stored)}'`, {
-    hint: 'first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers. To give up the data, use `removePeer <peer> --evict`',
+    hint: 'first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers. To give up the data, use `rumeur <config> removePeer <peer> --evict`',
   });

@@ -134,7 +134,7 @@ async function planRemoval(
       'INVALID_STATE',
       `${name} was admitted, but has never announced itself as a member`,
       {
-        hint: `evict its key with \`removePeer --evict -- ${resolved}\``,
+        hint: `evict its key with \`rumeur <config> removePeer --evict -- ${resolved}\``,
       },
     );
   }

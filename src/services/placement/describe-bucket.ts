@@ -125,7 +125,7 @@ export function createUnavailableError(
     states.length === 0
       ? 'this peer knows no holder. Retry'
       : `its holders are: ${states.join(', ')}. Retry, or start or connect a holder`;
-  const recovery = `If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\`, which starts empty copies`;
+  const recovery = `If all copies are lost, evict their peers and run \`rumeur <config> bucket update ${bucket} --recover\`, which starts empty copies`;
   // An offline peer cannot know whether the copies are lost.
   const mayBeLost = !isOffline || holders.length === 0;
   return new RumeurError('BUCKET_UNAVAILABLE', `this peer reaches no complete copy of ${subject}`, {

@@ -37,7 +37,7 @@ export function* findPlacementWarnings(
     yield {
       code: 'too-few-peers',
       message: `bucket '${uniqueName}' needs ${replicas} peers for its replicas, but has ${matching}`,
-      hint: `add peers, or run \`bucket update ${uniqueName} --replicas <count>\``,
+      hint: `add peers, or run \`rumeur <config> bucket update ${uniqueName} --replicas <count>\``,
     };
   }
   const isIsolated = (storedName: BucketName, shard: number): boolean => {
@@ -67,7 +67,7 @@ export function* findPlacementWarnings(
     yield {
       code: 'config-differs',
       message: `${ttlDifference} of ${config.name}`,
-      hint: `a config only sets the first default TTL: correct the config, or run \`bucket update ${uniqueName} --ttl <time|never>\``,
+      hint: `a config only sets the first default TTL: correct the config, or run \`rumeur <config> bucket update ${uniqueName} --ttl <time|never>\``,
     };
   }
 }

@@ -66,7 +66,9 @@ const createCheckError = (bucket: string, policy: string): RumeurError =>
   new RumeurError(
     'UNSUPPORTED_BY_POLICY',
     `a transaction with a check or a callback requires leader buckets, but '${bucket}' has the policy "${policy}"`,
-    { hint: 'create a bucket with `bucket create <name> --policy leader`, or use atomic() without check' },
+    {
+      hint: 'create a bucket with `rumeur <config> bucket create <name> --policy leader`, or use atomic() without check',
+    },
   );
 
 const createSetError = (bucket: string): RumeurError =>

@@ -310,6 +310,6 @@ function checkRoom({ name, rules }: BucketState): void {
   throw new RumeurError(
     'LIMIT_REACHED',
     `nothing was deleted: the bucket '${toUserName(name)}' keeps too many earlier calls of clear and invalidate for a member that has not received them`,
-    { hint: 'start the members that are down, or remove them with `decommission <id>`' },
+    { hint: 'start the members that are down, or remove them with `rumeur <config> decommission -- <id>`' },
   );
 }
