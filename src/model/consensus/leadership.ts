@@ -27,7 +27,7 @@ export interface VoterInfo extends LeaderInfo {
    */
   readonly linked: boolean;
   readonly state: VoterState;
-  /** The id under which the voter voted before it lost its store. Present after an automatic replacement. */
+  /** The id under which the voter voted before it lost its store. Present if it has replaced another peer id. */
   readonly replaces?: string;
 }
 

@@ -39,7 +39,8 @@ export function buildLeadership(
     url: findVoterUrl(context, voter),
     linked: peers.isConnected(voter),
     state: getVoterState(context, voter),
-    ...(voter.replaces !== undefined && { replaces: voter.replaces }),
+    // A peer that has only moved gets a new voter id too, but keeps its peer id.
+    ...(voter.replaces?.startsWith(voter.peer) === false && { replaces: voter.replaces }),
   });
   const voterSets = log.voterSets.map((list) => list.map(toVoterInfo));
   const [voters = [], nextVoters] = voterSets;

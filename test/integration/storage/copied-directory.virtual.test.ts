@@ -79,6 +79,26 @@ test('moved peers keep their ids, votes and addresses, and need the answer only 
   }
 });
 
+test('a voter that has only moved replaces no other id', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const a = await fixture.open('a');
+  await fixture.openInvited('b', a);
+  const c = await fixture.openInvited('c', a, { port });
+  await a.createBucket('seats', { policy: 'leader', voters: 3 });
+  const waitForVoters = () =>
+    eventuallyPasses('all peers vote', async () =>
+      expect((await a.voters(SEATS)).voters.map(({ state }) => state)).toEqual(['up', 'up', 'up']),
+    );
+  await waitForVoters();
+  await c.setVoters(['a', 'b', 'c'], SEATS);
+  await c.close();
+  replaceWithCopy(getPath('c'));
+  const moved = await fixture.open('c', { port, ifCopied: 'moved' });
+  await waitUntilLinked(a, moved);
+  await waitForVoters();
+  expect((await a.voters(SEATS)).voters.filter(({ replaces }) => replaces)).toEqual([]);
+});
+
 test('a restored cluster links again under new ids, and recovers its quorum', async () => {
   const former = await prepare();
   for (const name of ['a', 'b']) replaceWithCopy(getPath(name));
