@@ -1,5 +1,6 @@
-/* Bounds that follow from a length alone. They spare short keys and values the exact, slower checks. */
+/* Bounds that need no parser. They spare most keys and values the exact, slower checks. */
 import type { ValueLimits } from '../../src/contract/key-value-validation.ts';
+import { countOccurrences } from '../import-export/text.ts';
 
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
 
@@ -7,7 +8,8 @@ export const mayExceedBytes = (content: string | Uint8Array, maxBytes: number): 
   content.length * MAX_UTF8_BYTES_PER_CODE_UNIT > maxBytes;
 
 export function mayExceedValueLimits(value: string | Uint8Array, limits: ValueLimits): boolean {
-  // Each level of nesting takes at least one character.
-  const mayBeTooDeep = value.length > limits.valueDepth;
-  return mayBeTooDeep || mayExceedBytes(value, limits.valueBytes);
+  if (mayExceedBytes(value, limits.valueBytes)) return true;
+  if (typeof value !== 'string' || value.length <= limits.valueDepth) return false;
+  // Each level of nesting opens a bracket.
+  return countOccurrences(value, '{') + countOccurrences(value, '[') > limits.valueDepth;
 }

@@ -55,7 +55,8 @@ export const command: CommandModule = {
       lets import detect truncation. JSON is one object that maps keys to values. With --key, the
       file has only the records, as import --key reads them. With a pattern, the extra field rumeurBucket
       names the bucket of each. CSV and TSV have a column for each field of any record, a byte order mark, and an
-      apostrophe before text that a spreadsheet would compute. JSON files and files written with --key have no metadata, and the command
+      apostrophe before text that a spreadsheet would compute. The extra column rumeurTypes lets import
+      read numbers, objects and missing fields back. JSON files and files written with --key have no metadata, and the command
       warns about anything left out. An existing file is replaced only after the
       export succeeds. The peer first fetches the writes of the other peers, and the command names each one
       whose recent writes the export may lack. The export is not a snapshot: each key has the value it had when it was read.`,
@@ -101,7 +102,7 @@ export const command: CommandModule = {
     const recordFile = keyField && { format, keyField, namesBuckets };
     const pages = hasMetadata
       ? readNdjsonPages(client, selection)
-      : formatPages(readValuePages(client, selection, warn), recordFile, warn);
+      : formatPages(readValuePages(client, selection, warn), recordFile);
     let keys: number;
     try {
       if (file === STDIO) keys = await writeAll(pages, progress, printValue);
@@ -128,10 +129,9 @@ export const command: CommandModule = {
 function formatPages(
   values: AsyncIterable<readonly PlainValue[]>,
   file: RecordFile | undefined,
-  warn: (text: string) => void,
 ): AsyncIterable<ExportPage> {
   if (!file) return formatValuePages(values, OBJECT_FORMATTER);
-  if (isTabular(file.format)) return formatCsvPages(values, file, warn);
+  if (isTabular(file.format)) return formatCsvPages(values, file);
   return formatValuePages(values, createRecordFormatter(file));
 }
 

@@ -71,7 +71,7 @@ export const command: CommandModule = {
     ],
     choices: { '--format': FORMATS, '--quoting': QUOTINGS, '--mode': MODES },
     details: `With --key, the file is CSV or TSV with a header line, a JSON array of records, or one record per line.
-      A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
+      A CSV row becomes an object of strings, unless an export has added types. The delimiter can be a comma, a semicolon, a tab or |.
       Titles, empty rows, unused columns and the spaces around a field are skipped.
       Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
       to values. Each record goes to the bucket that it was exported from, unless --bucket names another.

@@ -11,6 +11,7 @@ import {
   splitRows,
 } from './csv-dialect.ts';
 import { type DialectOptions, findHeader, type Header, isEmptyRow, repeatsHeader } from './csv-header.ts';
+import { RowConverter } from './csv-types.ts';
 import { unescapeFormula } from './formula-escape.ts';
 import { joinKey, type KeyField } from './key-field.ts';
 import { type ParsedRecord, validateRecord } from './record-format.ts';
@@ -22,8 +23,6 @@ const HEADER_SAMPLE_LENGTH = 2 ** 16;
 const QUOTING_SAMPLE_LENGTH = 2 * 2 ** 20;
 const QUOTING_HINT = '(if quotes are ordinary text, add --quoting none)';
 const PADDED_TSV_FIELD = /(?:^|\t) | (?:\t|\r?\n|$)/;
-/** Decoded text has no lone surrogates. */
-const NEEDS_JSON_ESCAPE = /[^ !#-[\]-\uFFFF]/;
 const KEPT_ESCAPE_NOTE =
   'has an apostrophe before a formula, which is kept. If an export added it, save the file with a byte order mark, and import it with --mode replace';
 const TOTAL = /^(?:(?:grand )?totals?|sum):?$/i;
@@ -38,18 +37,18 @@ export interface CsvOptions extends DialectOptions {
   readonly allowsShortRows?: boolean;
 }
 
+type ConvertingHeader = Header & { readonly converter: RowConverter };
+
 /**
  * Turns CSV (RFC 4180) or TSV into records, using bounded memory. Each row below the header becomes an object of
- * strings, because a guessed type would turn the postcode 01234 into 1234.
+ * strings, because a guessed type would turn the postcode 01234 into 1234. Only an export has types.
  *
  * Both methods throw `ARGUMENT_INVALID` for an unusable header.
  */
 export class CsvReader {
   readonly #keyField: KeyField;
   readonly #options: CsvOptions;
-  #header: Header | undefined;
-  /** For each column, the JSON text that precedes its value in a record. */
-  #jsonNames: readonly string[] = [];
+  #header: ConvertingHeader | undefined;
   #quoting: Quoting | undefined;
   #shortRows: { count: number; readonly firstLine: number } | undefined;
   readonly #notedKinds = new Set<string>();
@@ -118,7 +117,7 @@ export class CsvReader {
   }
 
   /** Takes the header from `#rest`. Returns `undefined` if that needs more input. */
-  #readHeader(isLast: boolean): Header | undefined {
+  #readHeader(isLast: boolean): ConvertingHeader | undefined {
     // A CR at the end may be the first half of a CR LF.
     const lineEnd = this.#rest.slice(HEADER_SAMPLE_LENGTH).search(/\n|\r[^\n]/);
     if (lineEnd < 0 && !isLast && this.#rest.length <= MAX_LINE_LENGTH) return undefined;
@@ -129,8 +128,7 @@ export class CsvReader {
     this.#line += countOccurrences(sample.slice(0, header.end), header.newline);
     this.#rest = this.#rest.slice(header.end);
     this.#quoting = header.quoting;
-    this.#jsonNames = header.names.map((name) => `,${JSON.stringify(name)}:`);
-    return header;
+    return { ...header, converter: new RowConverter(header) };
   }
 
   /** Decides the quoting at the first field that depends on it. Returns false if that needs more input. */
@@ -184,9 +182,10 @@ export class CsvReader {
     return { number, problem: `a quote is not closed ${QUOTING_HINT}, so the rest of the file was skipped` };
   }
 
-  #toRecord(number: number, row: Row, header: Header): ParsedRecord {
-    const { names, keyIndexes, newline } = header;
-    const cells = header.escapesFormulas ? row.fields.map(unescapeFormula) : row.fields;
+  #toRecord(number: number, row: Row, header: ConvertingHeader): ParsedRecord {
+    const { keyIndexes, newline, converter } = header;
+    const mayHaveEscapes = header.escapesFormulas && row.text.includes("'");
+    const cells = mayHaveEscapes ? row.fields.map(unescapeFormula) : row.fields;
     const keyParts = keyIndexes.map((index) => cells[index] ?? '');
     const emptyPart = keyParts.indexOf('');
     const key = emptyPart < 0 ? joinKey(keyParts, this.#keyField) : undefined;
@@ -201,14 +200,13 @@ export class CsvReader {
     }
     this.#observeLayout(number, row, header);
     this.#lastRecord = { line: number, keyParts };
-    let value = '';
-    for (let i = 0; i < names.length; i++) {
-      const cell = cells[i] ?? '';
-      if (cell === '' && names[i] === '') continue;
-      const jsonName = this.#jsonNames[i] ?? '';
-      value += (value === '' ? `{${jsonName.slice(1)}` : jsonName) + toJsonString(cell);
+    let json: string;
+    try {
+      json = converter.toJson(cells);
+    } catch (error) {
+      return { number, key, problem: (error as SyntaxError).message };
     }
-    return validateRecord({ number, ...takeBucketField(key, `${value}}`) }, this.#options.limits);
+    return validateRecord({ number, ...takeBucketField(key, json) }, this.#options.limits);
   }
 
   #observeLayout(number: number, { fields, text }: Row, header: Header): void {
@@ -254,10 +252,6 @@ function findUnnamedValue(fields: readonly string[], names: readonly string[]): 
   const first = names.indexOf('');
   return first < 0 ? -1 : fields.findIndex((field, i) => i > first && names[i] === '' && field !== '');
 }
-
-/** Most cells need no escape, and `JSON.stringify` has a high cost for each call. */
-const toJsonString = (cell: string): string =>
-  NEEDS_JSON_ESCAPE.test(cell) ? JSON.stringify(cell) : `"${cell}"`;
 
 const hasOpenQuote = ({ errors }: Row): boolean => errors.some(({ code }) => code === 'MissingQuotes');
 

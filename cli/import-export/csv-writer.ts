@@ -1,11 +1,12 @@
 /** Formats records as CSV or TSV that a spreadsheet shows as it is, and that `import --key` reads back. */
 import { RumeurError } from '../../src/model/base/errors.ts';
-import { listProperties } from '../../src/model/base/json-text.ts';
+import { getPropertyText, listProperties, readString } from '../../src/model/base/json-text.ts';
 import { formatNumber } from '../../src/reporting/format.ts';
 import { PageFile } from '../bulk-load/page-file.ts';
 import { listBucketColumns } from './bucket-field.ts';
 import { formatFields, formatRow } from './csv-dialect.ts';
 import { findHeader } from './csv-header.ts';
+import { type CellType, formatType, formatTypesColumn, isTypesColumn } from './csv-types.ts';
 import type { ExportPage, PlainValue } from './export-pages.ts';
 import { escapeFormula } from './formula-escape.ts';
 import { type RecordFile, toFileRecord } from './plain-records.ts';
@@ -15,24 +16,22 @@ import { BYTE_ORDER_MARK } from './text.ts';
 const MAX_COLUMNS = 16_384;
 const JSON_HINT = 'export to a .json file instead';
 
-/** The cells of a record by column. A field that the record lacks is `null` or beyond the end. */
-type Cells = (string | null)[];
+/** The exceptions to the types, and the cells by column. A field that the record lacks is `null` or beyond the end. */
+type SpooledRow = [exceptions: string, cells: (string | null)[]];
 
 /**
  * Yields the text of the file. The last record may add a column, so the rows wait in a temporary file.
- * @param warn called once if the format changes a value
  * @throws RumeurError `VALUE_INVALID`, `DISK_FAILED`
  */
 export async function* formatCsvPages(
   pages: AsyncIterable<readonly PlainValue[]>,
   file: RecordFile,
-  warn: (text: string) => void,
 ): AsyncGenerator<ExportPage> {
-  const columns = new Columns(file, warn);
-  const spool = new PageFile<Cells>();
+  const columns = new Columns(file);
+  const spool = new PageFile<SpooledRow>();
   try {
     for await (const values of pages) {
-      spool.append(values.map((value) => columns.toCells(value)));
+      spool.append(values.map((value) => columns.toRow(value)));
       yield { keys: values.length, text: '' };
     }
     const { format, keyField } = file;
@@ -42,12 +41,7 @@ export async function* formatCsvPages(
     const header = findHeader(firstLine, keyField.names, { format });
     yield { keys: 0, text: firstLine };
     for (const page of spool.read()) {
-      const rows = page.map((cells) =>
-        formatRow(
-          names.map((_, i) => cells[i] ?? ''),
-          header,
-        ),
-      );
+      const rows = page.map((row) => formatRow(columns.listCells(row), header));
       yield { keys: 0, text: rows.join('') };
     }
   } finally {
@@ -55,56 +49,87 @@ export async function* formatCsvPages(
   }
 }
 
+interface Column {
+  readonly index: number;
+  /** That of its first cell. */
+  readonly type: CellType;
+}
+
 /** Gives each field a column, in the order of first appearance. */
 class Columns {
   readonly #file: RecordFile;
-  readonly #warn: (text: string) => void;
-  readonly #indexes = new Map<string, number>();
-  #hasWarned = false;
+  readonly #byName = new Map<string, Column>();
+  #hasOnlyText = true;
+  #fewestFields = Infinity;
 
-  constructor(file: RecordFile, warn: (text: string) => void) {
+  constructor(file: RecordFile) {
     this.#file = file;
-    this.#warn = warn;
+  }
+
+  /** Without types, every cell returns as a string. */
+  get #needsTypes(): boolean {
+    return !this.#hasOnlyText || this.#fewestFields < this.#byName.size;
   }
 
   listNames(): string[] {
     const { keyField, namesBuckets } = this.#file;
-    if (this.#indexes.size > 0) return [...this.#indexes.keys()];
-    return [...listBucketColumns(namesBuckets), ...keyField.names];
+    if (this.#byName.size === 0) return [...listBucketColumns(namesBuckets), ...keyField.names];
+    const names = [...this.#byName.keys()];
+    if (!this.#needsTypes) return names;
+    const typed = [...this.#byName].filter(([, { type }]) => type !== 'text');
+    return [...names, formatTypesColumn(typed.map(([name, { type }]) => formatType(name, type)))];
   }
 
-  toCells(value: PlainValue): Cells {
+  /** Call it after the last `toRow`. */
+  listCells([exceptions, cells]: SpooledRow): string[] {
+    const filled: string[] = [];
+    for (let i = 0; i < this.#byName.size; i++) filled.push(cells[i] ?? '');
+    if (this.#needsTypes) filled.push(exceptions);
+    return filled;
+  }
+
+  toRow(value: PlainValue): SpooledRow {
     const { key } = value;
-    const fields = new Map(listProperties(toFileRecord(this.#file, value)));
-    for (const name of this.#file.keyField.names) checkKeyColumn(key, fields.get(name));
-    const formerWidth = this.#indexes.size;
-    const cells: Cells = [];
-    for (const [name, json] of fields) cells[this.#getIndex(key, name)] = this.#toCell(key, json.trim());
-    const hasOtherFields = fields.size !== formerWidth || this.#indexes.size !== formerWidth;
-    if (formerWidth > 0 && hasOtherFields) this.#warnOfText(key);
-    return cells;
+    const keyNames = this.#file.keyField.names;
+    const record = toFileRecord(this.#file, value);
+    const fields = new Map(listProperties(record));
+    for (const name of keyNames) checkKeyColumn(key, fields.get(name));
+    const isAdded = (name: string): boolean => getPropertyText(value.json, name) === undefined;
+    const addedNames = record === value.json ? [] : keyNames.filter(isAdded);
+    this.#fewestFields = Math.min(this.#fewestFields, fields.size);
+    const cells: (string | null)[] = [];
+    const exceptions: string[] = [];
+    for (const [name, paddedJson] of fields) {
+      const json = paddedJson.trim();
+      const text = readText(json);
+      const valueType = text === undefined ? 'json' : 'text';
+      const type = addedNames.includes(name) ? 'key' : valueType;
+      const column = this.#byName.get(name) ?? this.#addColumn(key, name, type);
+      cells[column.index] = text === undefined ? json : escapeFormula(text);
+      if (type !== 'text') this.#hasOnlyText = false;
+      if (type !== column.type || text === '') exceptions.push(formatType(name, type));
+    }
+    return [escapeFormula(exceptions.join(' ')), cells];
   }
 
-  #getIndex(key: string, name: string): number {
-    const index = this.#indexes.getOrInsert(name, this.#indexes.size);
-    if (index < MAX_COLUMNS) return index;
-    const message = `the records up to ${JSON.stringify(key)} have more than ${formatNumber(MAX_COLUMNS)} different fields`;
-    throw new RumeurError('VALUE_INVALID', message, { hint: JSON_HINT });
+  #addColumn(key: string, name: string, type: CellType): Column {
+    if (isTypesColumn(name)) {
+      const message = `the value of ${JSON.stringify(key)} has the field ${JSON.stringify(name)}, which this format reserves`;
+      throw new RumeurError('VALUE_INVALID', message, { hint: JSON_HINT });
+    }
+    if (this.#byName.size >= MAX_COLUMNS) {
+      const message = `the records up to ${JSON.stringify(key)} have more than ${formatNumber(MAX_COLUMNS)} different fields`;
+      throw new RumeurError('VALUE_INVALID', message, { hint: JSON_HINT });
+    }
+    return this.#byName.getOrInsert(name, { index: this.#byName.size, type });
   }
+}
 
-  #toCell(key: string, json: string): string {
-    if (json.startsWith('"')) return escapeFormula(JSON.parse(json) as string);
-    this.#warnOfText(key);
-    return json;
-  }
-
-  #warnOfText(key: string): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    this.#warn(
-      `CSV stores only strings, so numbers, objects and missing fields become text, for example in the key ${JSON.stringify(key)}`,
-    );
-  }
+/** Returns `undefined` unless the value is a string that UTF-8 can encode. */
+function readText(json: string): string | undefined {
+  if (!json.startsWith('"')) return undefined;
+  const text = readString(json, 0);
+  return text.isWellFormed() ? text : undefined;
 }
 
 /** Throws `VALUE_INVALID` unless the key is a whole cell, because `import` would not find it otherwise. */

@@ -69,11 +69,11 @@ export function readKey(json: string, keyField: KeyField): string | undefined {
   return parts.every((part) => part !== undefined) ? joinKey(parts, keyField) : undefined;
 }
 
-/** Gives an object the key fields that it lacks, as its first. Returns any other value as it is. */
+/** Gives an object the key fields that it lacks, as its first. */
 export function addKeyField(key: string, json: string, keyField: KeyField): string {
   const { names } = keyField;
   const lacking = names.filter((name) => findField(json, name) === undefined);
-  if (lacking.length === 0 || !json.startsWith('{')) return json;
+  if (lacking.length === 0) return json;
   const parts = splitKey(key, keyField);
   const fields = lacking.map((name) =>
     formatProperty(name, JSON.stringify(parts[names.indexOf(name)] ?? '')),

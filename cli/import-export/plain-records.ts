@@ -39,6 +39,15 @@ export function toFileRecord(
 
 /** @throws RumeurError `VALUE_INVALID` unless the result contains its key, because the file stores only values */
 function completeKey(key: string, json: string, keyField: KeyField): string {
+  if (!json.startsWith('{')) {
+    throw new RumeurError(
+      'VALUE_INVALID',
+      `the value of ${JSON.stringify(key)} is no object, so it has no fields`,
+      {
+        hint: 'select the records with --prefix, or export to an .ndjson file without --key',
+      },
+    );
+  }
   const record = addKeyField(key, json, keyField);
   if (readKey(record, keyField) === key) return record;
   const message = `the value of ${JSON.stringify(key)} does not have its key in ${describeKeyField(keyField)}`;

@@ -155,7 +155,7 @@ export function stringifiesTo(value: unknown, text: string): boolean {
   }
 }
 
-function readString(json: string, openingQuote: number): string {
+export function readString(json: string, openingQuote: number): string {
   const closingQuote = findClosingQuote(json, openingQuote);
   const content = json.slice(openingQuote + 1, closingQuote);
   const hasEscapes = content.includes('\\');

@@ -176,7 +176,7 @@ describe('import and export', () => {
   });
 
   test.each([
-    ['csv', '\uFEFFid,item\r\n7,tea\r\n'],
+    ['csv', '\uFEFFid,item,rumeurTypes: id=key\r\n7,tea,\r\n'],
     ['ndjson', '{"id":"7","item":"tea"}\n'],
   ])('export adds the key to a record that lacks its field, in a %s file', async (extension, text) => {
     await run('set', 'order:7', '{"item":"tea"}');
