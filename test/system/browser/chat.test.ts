@@ -136,11 +136,11 @@ const waitForMessages = (page: Page, word: string, expected: readonly string[]):
 /** Logs in on a page whose WebSocket the test can cut, or make deaf. */
 async function visitThroughRelay(server: number, user: string) {
   const context = await browser.newContext();
-  const relay = { isCut: false, isDeaf: false, socket: undefined as WebSocketRoute | undefined };
-  await context.routeWebSocket(/socket\.io/, (socket) => {
+  const relay = { opened: Promise.resolve(), isDeaf: false, socket: undefined as WebSocketRoute | undefined };
+  await context.routeWebSocket(/socket\.io/, async (socket) => {
     relay.socket = socket;
-    if (relay.isCut) void socket.close();
-    else socket.connectToServer().onMessage((data) => relay.isDeaf || socket.send(data));
+    await relay.opened;
+    socket.connectToServer().onMessage((data) => relay.isDeaf || socket.send(data));
   });
   const page = await visit(server, Promise.resolve(context));
   await submitLogin(page, user);
@@ -275,14 +275,15 @@ describe('examples/chat', () => {
     await using gus = await visitThroughRelay(1, 'Gus');
     const { page, relay } = gus;
     const texts = numberTexts('Missed', 60);
-    relay.isCut = true;
+    const outage = Promise.withResolvers<void>();
+    relay.opened = outage.promise;
     await relay.socket?.close();
     await page.getByRole('status').getByText('chat-2 is unreachable').waitFor();
     for (const end of [20, 40, 60]) {
       await submitMessages(pages[0], texts.slice(end - 20, end));
       await waitForMessages(pages[0], 'Missed', texts.slice(0, end));
     }
-    relay.isCut = false;
+    outage.resolve();
     await waitForMessages(page, 'Missed', texts);
     expect(await page.locator('body').textContent()).not.toContain('unreachable');
 
