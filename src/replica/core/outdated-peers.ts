@@ -44,7 +44,7 @@ export function findUpgradeError(core: ReplicaCore, feature: string | undefined)
   if (!peer) return undefined;
   const message = `${feature} needs Rumeur 0.2 on every peer, but '${peer.name}' was last seen with 0.1`;
   return new RumeurError('INVALID_STATE', message, {
-    hint: `upgrade that peer, and let it connect. If it is gone for good, evict it with \`removePeer --evict -- ${peer.id}\``,
+    hint: `upgrade that peer, and let it connect. If it is gone for good, evict it with \`rumeur <config> removePeer --evict -- ${peer.id}\``,
     details: { feature, peer },
   });
 }
