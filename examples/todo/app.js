@@ -91,8 +91,8 @@ function offerUndo(verb, key, discarded) {
     showNotice('');
     (find(`#todos [data-key="${CSS.escape(key)}"] input`) ?? newTask).focus();
   });
-  // The button that had the focus has left with its row.
-  find('#undo').focus();
+  // The button that had the focus has left with its row. The user may already be typing elsewhere.
+  if (document.activeElement === document.body) find('#undo').focus();
 }
 
 function render() {

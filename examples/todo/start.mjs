@@ -59,6 +59,7 @@ const peer = await Peer.open({
   port: Number(TODO_PEER),
   dataDir: '.rumeur/todo',
   buckets: { todos: { policy: 'leader', voters: 1 } },
+  limits: { valueBytes: 65_536 },
   allowedOrigins: [TODO_PORT, TODO_PORT_2].flatMap((port) => [
     `http://localhost:${port}`,
     `http://127.0.0.1:${port}`,

@@ -247,7 +247,7 @@ test('the rejected edits of a task share one card, which a phone shows above a l
   await waitForList([one, two], 'Online', [...others, 'Mint tea']);
   await findCheckbox(one, 'Mint tea', true).waitFor();
 
-  await two.getByLabel('New task').fill('x'.repeat(2 ** 20));
+  await two.getByLabel('New task').fill('x'.repeat(2 ** 16));
   await two.keyboard.press('Enter');
   await findRejected(two).getByText('Not saved. This task is too long.').waitFor();
   expect(errors).toEqual([]);
