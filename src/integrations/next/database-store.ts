@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { hash, randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
-import { gunzip, gzip } from 'node:zlib';
+import { gunzipSync, gzip } from 'node:zlib';
 import type { Bucket, Database } from '../../contract/database.ts';
 import { checkOptionNames, checkString } from '../../contract/key-value-validation.ts';
 import { MAX_TTL_MS } from '../../contract/limits.ts';
@@ -29,7 +29,6 @@ const DEFAULT_TIMEOUT_MS = 3000;
 const RETRY_MS = 1000;
 
 const compress = promisify(gzip);
-const decompress = promisify(gunzip);
 const logError = (error: unknown): void => console.error('rumeur/next: a cache operation failed:', error);
 /** Stored times are wall-clock times, because other machines read them. */
 const measureClockOffset = (): number => Date.now() - readNextClock();
@@ -85,7 +84,8 @@ export class DatabaseStore<T> implements CacheStore<T> {
     return this.#run(undefined, async (bucket) => {
       const bytes = (await bucket.get(this.#toKey(key))) as Uint8Array | undefined;
       if (bytes === undefined) return undefined;
-      const item = deserialize(await decompress(bytes)) as Omit<CacheHit<T>, 'isStale'>;
+      // The thread pool would cost more than it saves on a typical entry, and `deserialize` blocks anyway.
+      const item = deserialize(gunzipSync(bytes)) as Omit<CacheHit<T>, 'isStale'>;
       const freshness = await this.#revalidations.check(bucket, [...item.tags, ...softTags], item.startedAt);
       if (freshness === 'expired') return undefined;
       const offset = measureClockOffset();
