@@ -9,9 +9,7 @@ import {
 import { writeDocs } from './report/docs-report.ts';
 import { ROWS, formatResultTable } from './report/result-table.ts';
 import { evaluateAll, type BenchResults } from './report/results.ts';
-import { calls, leaderCalls, shapes } from './scenarios/core/calls.ts';
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.ts';
-import { cliGet } from './scenarios/core/cli-get.ts';
 import { guest } from './scenarios/core/guest.ts';
 import { idle } from './scenarios/core/idle.ts';
 import { latency } from './scenarios/core/latency.ts';
@@ -34,12 +32,8 @@ const SCENARIOS: readonly BenchScenario[] = [
   catchUp,
   joinManyWriters,
   leader,
-  calls,
-  leaderCalls,
-  shapes,
   guest,
   idle,
-  cliGet,
   limits,
 ];
 const CLIENTS = { 'redis-server': 'ioredis', 'nats-server': '@nats-io/kv' };
@@ -52,15 +46,7 @@ export const main = (argv: readonly string[]): Promise<number> =>
   );
 
 function formatReport(results: BenchResults, notes: readonly string[]): string {
-  const others = [
-    'before',
-    'redis',
-    'redis-default',
-    'redis-auto',
-    'redis-everysec',
-    'nats',
-    'etcd',
-  ] as const;
+  const others = ['before', 'redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
   const baseline = evaluateAll(ROWS, results);
   const parts = [
     baseline.length > 0 ? formatResultTable(baseline) : '',

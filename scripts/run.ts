@@ -16,6 +16,7 @@ interface ProgramModule {
 const PROGRAMS: Record<string, Record<string, Program>> = {
   bench: {
     core: ['bench/main.ts', 'writes, latency and catch-up, compared with a plain flooding peer'],
+    operations: ['bench/scenarios/operations/main.ts', 'each operation through each interface, beside Redis'],
     app: ['bench/scenarios/app/main.ts', 'a whole Express application, compared with the same on Redis'],
     gossip: [
       'bench/scenarios/gossip/main.ts',

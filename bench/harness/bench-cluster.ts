@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import type { BenchPeerSettings, Variant } from '../systems/bench-peer.ts';
 import type { ServerGroup } from '../systems/servers/server-process.ts';
 import { startServers } from '../systems/servers/rivals.ts';
-import { findCheckout } from '../systems/rumeur-peer.ts';
 import { now } from './test-data.ts';
 import type { ResourceUsage } from './peer-driver.ts';
 import { ChildPeer } from './child-peer.ts';
@@ -47,7 +46,6 @@ export class BenchCluster {
   readonly #members: { peer: ChildPeer; url: string; name: string }[] = [];
   /** All processes ever started, including those of closed peers. They are all killed during cleanup. */
   readonly #started: ChildPeer[] = [];
-  readonly #clients: ChildPeer[] = [];
   #servers: ServerGroup | undefined;
 
   private constructor(options: BenchClusterOptions) {
@@ -70,7 +68,6 @@ export class BenchCluster {
       for (let i = 0; i < peers; i++) await cluster.add();
       await cluster.waitForLinks(LINK_TIMEOUT_MS);
       const result = await use(cluster);
-      await Promise.all(cluster.#clients.map((client) => client.close()));
       await Promise.all(cluster.peers.map((peer) => peer.close()));
       return result;
     } finally {
@@ -121,15 +118,6 @@ export class BenchCluster {
     const { url, begin } = await peer.call('open', { ...settings, server });
     this.#members.push({ peer, url, name });
     return { peer, begin, launched, bytesBefore: 0 };
-  }
-
-  /** Starts a process with a remote client of Rumeur. A list of endpoints selects the cluster client. */
-  async addClient(endpoints: string | string[]): Promise<ChildPeer> {
-    const client = new ChildPeer(this.#options.profileDir);
-    this.#started.push(client);
-    this.#clients.push(client);
-    await client.call('connect', { checkout: findCheckout(this.#options), endpoints });
-    return client;
   }
 
   /** Closes all peers except the first `count`. */

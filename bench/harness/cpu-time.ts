@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 
 /** Linux reports CPU time in ticks of 10 ms. */
-const MICROS_PER_TICK = 10_000;
+export const MICROS_PER_TICK = 10_000;
 /** The position of `utime` among the fields that follow the process name. See proc(5). */
 const UTIME_INDEX = 11;
 

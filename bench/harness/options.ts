@@ -12,6 +12,8 @@ export interface BenchOptions {
   readonly only: readonly string[];
   /** Selects the rows by their labels. */
   readonly rows: RegExp | undefined;
+  /** Selects the rows by their interfaces. An empty list selects all. */
+  readonly interfaces: readonly string[];
   /** The systems to run, if they are installed. Always includes Rumeur with its defaults. */
   readonly systems: readonly Variant[];
   /** The built checkout that runs as the `before` system. */
@@ -36,15 +38,13 @@ Compares Rumeur with Redis, NATS JetStream KV and etcd (where installed), and wi
 
 What to measure:
   --only <names>      comma-separated scenarios. The default is all of these:
-                        write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, cli-get, limits,
-                        calls and leader-calls (embedded and through each client),
-                        shapes (large values, many connections, a lone leader write)
+                        write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, limits;
                         with a base also write-ttl, three-writers, overwrite, join-ten-writers,
                         paced (visible writes at 100 a second),
                         guest (event loop delay of a join, feed of a prefix), idle (leader buckets)
   --rows <pattern>    only the rows whose label matches this regular expression, such as 'shards|cold'
   --systems <names>   comma-separated systems to run beside Rumeur (default all):
-                        redis, redis-default, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
+                        redis, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
                         rumeur runs Rumeur alone
   --base <commit>     build this commit, and also run it, as the system "before"
   --before <folder>   the same with a checkout that is already built
@@ -55,7 +55,7 @@ What to measure:
   --quick             use smaller sizes and shorter runs
   --keys <n>          the number of sets or keys in every scenario
   --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000);
-                        calls, leader-calls, shapes and idle scale with it
+                        paced and idle scale with it
   --data <folder>     data directory for all systems; use a real disk, not tmpfs
   --profile <folder>  write a CPU profile of each Node.js peer process to this directory
 
@@ -73,20 +73,22 @@ const FULL: BenchSizes = {
   latencies: 1000,
   keys: 100_000,
   missed: 1000,
-  gets: 20,
   readKeys: 1_000_000,
   records: 20_000,
   durationMs: 2000,
+  windowMs: 50,
+  scale: 1,
 };
 const QUICK: BenchSizes = {
   writes: 20_000,
   latencies: 200,
   keys: 50_000,
   missed: 500,
-  gets: 3,
   readKeys: 100_000,
   records: 5000,
   durationMs: 500,
+  windowMs: 10,
+  scale: 0.1,
 };
 
 /** @throws Error if an argument is invalid */
@@ -104,7 +106,10 @@ export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_RO
       before: { type: 'string' },
       base: { type: 'string' },
       rows: { type: 'string' },
+      interfaces: { type: 'string' },
       duration: { type: 'string' },
+      window: { type: 'string' },
+      scale: { type: 'string' },
       save: { type: 'string' },
       from: { type: 'string' },
       data: { type: 'string' },
@@ -122,6 +127,8 @@ export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_RO
   if (values.duration !== undefined) {
     sizes = { ...sizes, durationMs: parsePositive('--duration', values.duration) };
   }
+  if (values.window !== undefined) sizes = { ...sizes, windowMs: parsePositive('--window', values.window) };
+  if (values.scale !== undefined) sizes = { ...sizes, scale: parseScale(values.scale) };
   if (values.base !== undefined && values.before !== undefined) {
     throw new Error('pass either --base or --before');
   }
@@ -133,6 +140,7 @@ export function parseOptions(argv: readonly string[], defaultRounds = DEFAULT_RO
     sizes,
     systems: parseSystems(values.check ? 'before' : values.systems, hasBase),
     rows: values.rows === undefined ? undefined : new RegExp(values.rows, 'i'),
+    interfaces: values.interfaces?.split(',') ?? [],
     base: values.base,
     before: values.before,
     save: values.save,
@@ -168,6 +176,12 @@ function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
     // `fsync` is Rumeur with its defaults, which always runs.
     return name === 'fsync' || names.includes(name);
   });
+}
+
+function parseScale(text: string): number {
+  const scale = Number(text);
+  if (Number.isFinite(scale) && scale > 0) return scale;
+  throw new Error(`--scale must be a positive number, got '${text}'`);
 }
 
 function parsePositive(name: string, text: string): number {

@@ -1,20 +1,13 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate as turn, setTimeout as wait } from 'node:timers/promises';
 import { buildKey, now, buildValue, type BenchValue } from './test-data.ts';
-import {
-  canReconnect,
-  type BenchPeer,
-  type BenchPeerSettings,
-  type CallTarget,
-} from '../systems/bench-peer.ts';
+import { canReconnect, type BenchPeer, type BenchPeerSettings } from '../systems/bench-peer.ts';
 import { importSystem } from '../systems/import-system.ts';
 import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.ts';
 import { getWireBytes } from './wire-bytes.ts';
 import { readOwnCpuMs } from './cpu-time.ts';
-import { type CallLoad, fillKeys, type FillLoad, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.ts';
-import { connectClient } from '../systems/rumeur-peer.ts';
-import type { CreateBucketOptions, Database } from '../../src/index.ts';
-import { eventually } from '../../test/tools/eventually.ts';
+import { createBucket, type NewBucket } from './create-bucket.ts';
+import type { Database } from '../../src/index.ts';
 
 /** A range of keys: the indexes `from` to `from + count - 1`, with a one-letter prefix. */
 export interface KeyLoad {
@@ -41,14 +34,6 @@ export interface MixedLoad extends KeyLoad {
   readonly distribution: KeyDistribution;
 }
 
-/** A bucket to create. */
-interface NewBucket {
-  readonly name: string;
-  readonly options: CreateBucketOptions;
-  /** The number of peers that will hold each shard. */
-  readonly copies: number;
-}
-
 /** The time from a write until a watcher had the value, and until it was notified of the change. */
 export interface ChangeArrival {
   readonly valueMs: number;
@@ -71,6 +56,8 @@ const BATCH = 1000;
 // reading the baseline peer's counter.
 const POLL_MS = 5;
 const SAMPLES = 200;
+/** How many operations a caller makes before it lets the event loop run. Embedded reads never do that. */
+export const OPERATIONS_PER_TURN = 256;
 const VISIBLE_KEYS = 1000;
 /** One garbage collection does not return all free memory to the system. */
 const COLLECTIONS = 4;
@@ -85,9 +72,6 @@ export class PeerDriver {
   readonly #notify: (arrival: ChangeArrival) => void;
   #opened: BenchPeer | undefined;
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 1 });
-  #client: Database | undefined;
-  /** Opens another client like that of this process. */
-  #openClient: (() => Promise<CallTarget & Pick<BenchPeer, 'close'>>) | undefined;
 
   constructor(notify: (arrival: ChangeArrival) => void) {
     this.#notify = notify;
@@ -98,48 +82,16 @@ export class PeerDriver {
     return this.#opened;
   }
 
-  /** The remote client of this process, or else its embedded peer. */
   get #database(): Database {
-    const database = this.#client ?? this.#peer.database;
+    const { database } = this.#peer;
     if (!database) throw new Error('only Rumeur has this command');
     return database;
   }
 
-  /** @param bucket the bucket of Rumeur, or `undefined` for another system */
-  #findTarget(bucket: string | undefined): CallTarget {
-    if (bucket === undefined) return this.#peer;
-    return bucket === 'default' ? this.#database : this.#database.bucket<BenchValue>(bucket);
-  }
-
-  /** Makes this process a remote client of Rumeur. */
-  async connect({ checkout, endpoints }: { checkout: string; endpoints: string | string[] }): Promise<void> {
-    this.#client = await connectClient(checkout, endpoints);
-    this.#openClient = () => connectClient(checkout, endpoints);
-  }
-
-  /** Resolves when every copy of the new bucket serves requests. */
-  async createBucket({ name, options, copies }: NewBucket): Promise<void> {
-    await this.#database.createBucket(name, options);
-    await eventually(`bucket ${name} is in place`, async () => {
-      const { placement } = await this.#database.showBucket(name);
-      const serving = placement.map(({ holders }) => holders.filter(({ state }) => state === 'serving'));
-      return serving.every((holders) => holders.length === copies);
-    });
-  }
-
-  async fillKeys(load: FillLoad & { bucket?: string }): Promise<void> {
-    await fillKeys(this.#findTarget(load.bucket), load);
-  }
-
-  async repeatCall(load: CallLoad & { bucket?: string }): Promise<number> {
-    if (!load.hasOwnClients) return repeatCall([this.#findTarget(load.bucket)], load);
-    if (!this.#openClient) throw new Error('this process is no client');
-    const clients = await Promise.all(Array.from({ length: load.inFlight }, this.#openClient));
-    try {
-      return await repeatCall(clients, load);
-    } finally {
-      await Promise.all(clients.map((client) => client.close()));
-    }
+  /** Creates a bucket, and proves with a write that it works. */
+  async createBucket(bucket: NewBucket): Promise<void> {
+    await createBucket(this.#database, bucket);
+    await this.#database.set(buildKey('w', 0), buildValue(0), { bucket: bucket.name });
   }
 
   /** Reads a feed from the start until it is up to date. Returns the time in milliseconds. */
@@ -180,7 +132,6 @@ export class PeerDriver {
     const begin = now();
     const peer = await open();
     this.#opened = peer;
-    if (settings.server) this.#openClient = open;
     return { url: peer.url, begin };
   }
 
@@ -355,7 +306,6 @@ export class PeerDriver {
   }
 
   async close(): Promise<void> {
-    await this.#client?.close();
     await this.#opened?.close();
   }
 }
@@ -375,23 +325,3 @@ async function waitForCount(
     await wait(POLL_MS);
   }
 }
-
-export type DriverMethod = keyof PeerDriver;
-export type DriverArgument<M extends DriverMethod> = Parameters<PeerDriver[M]>[0];
-export type DriverResult<M extends DriverMethod> = Awaited<ReturnType<PeerDriver[M]>>;
-
-/** A call from the runner to a peer process. */
-export interface DriverCall {
-  readonly id: number;
-  readonly method: DriverMethod;
-  readonly argument: unknown;
-}
-
-/**
- * A message from a peer process to the benchmark runner: a result, an error, or the replication delay of a
- * write to a watched key.
- */
-export type DriverMessage =
-  | { readonly id: number; readonly answer: unknown }
-  | { readonly id: number; readonly error: string }
-  | { readonly arrival: ChangeArrival };

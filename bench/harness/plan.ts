@@ -4,8 +4,9 @@ import type { Variant } from '../systems/bench-peer.ts';
 import { ROWS, type RowSpec } from '../report/result-table.ts';
 import { APP_ROWS } from '../scenarios/app/figures.ts';
 import type { BenchScenario } from '../scenarios/core/scenario.ts';
+import { OPERATION_ROWS } from '../scenarios/operations/rows.ts';
 
-export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS, ...APP_ROWS];
+export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS, ...APP_ROWS, ...OPERATION_ROWS];
 
 export interface PlannedScenario {
   readonly scenario: BenchScenario;
@@ -14,10 +15,11 @@ export interface PlannedScenario {
   readonly rows: readonly RowSpec[];
 }
 
-/** Returns the rows that `--check` and `--rows` leave. */
-export const selectRows = ({ check, rows, sizes }: BenchOptions): RowSpec[] =>
+/** Returns the rows that `--check`, `--interfaces` and `--rows` leave. */
+export const selectRows = ({ check, interfaces, rows, sizes }: BenchOptions): RowSpec[] =>
   ALL_ROWS.filter((row) => {
     if (check && row.against !== 'before') return false;
+    if (interfaces.length > 0 && !interfaces.includes(row.interface ?? '')) return false;
     return rows?.test(fillSizes(row.label, sizes)) ?? true;
   });
 
@@ -27,7 +29,7 @@ export const selectRows = ({ check, rows, sizes }: BenchOptions): RowSpec[] =>
  */
 export function planRun(scenarios: readonly BenchScenario[], options: BenchOptions): PlannedScenario[] {
   const { only, systems, check } = options;
-  const hasPattern = options.rows !== undefined;
+  const hasPattern = options.rows !== undefined || options.interfaces.length > 0;
   const wantsAllRows = !check && !hasPattern;
   const wanted = selectRows(options);
   return scenarios.flatMap((scenario) => {

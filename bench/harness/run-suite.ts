@@ -100,6 +100,8 @@ function validate(suite: BenchSuite, options: BenchOptions): void {
   const knownNames = suite.scenarios.map(({ name }) => name);
   const unknown = only.find((name) => !knownNames.includes(name));
   if (unknown !== undefined) throw new Error(`unknown scenario '${unknown}'`);
+  const unknownInterface = options.interfaces.find((name) => !ALL_ROWS.some((row) => row.interface === name));
+  if (unknownInterface !== undefined) throw new Error(`unknown interface '${unknownInterface}'`);
   if (planRun(suite.scenarios, options).length === 0) throw new Error('these options select no row');
   if (options.check && options.report) throw new Error('pass either --check or --report');
   if (from !== undefined && !existsSync(from)) throw new Error(`the result file ${from} does not exist`);

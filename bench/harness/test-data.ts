@@ -8,31 +8,6 @@ export interface BenchValue {
   readonly text: string;
 }
 
-/** The large values that applications cache: query results and pages. */
-export type LargeValue = '2 KB of JSON' | '50 KB of JSON' | '50 KB of HTML';
-
-/** A row takes about 100 bytes as JSON, and 70 as HTML. */
-const ROW_COUNTS = { smallJson: 20, largeJson: 500, html: 715 };
-
-const CONTENT_BUILDERS: Record<LargeValue, () => unknown> = {
-  '2 KB of JSON': () => buildRows(ROW_COUNTS.smallJson),
-  '50 KB of JSON': () => buildRows(ROW_COUNTS.largeJson),
-  '50 KB of HTML': () =>
-    buildRows(ROW_COUNTS.html)
-      .map(({ id, name, note }) => `<li class="item" id="${id}">${name} ${note}</li>\n`)
-      .join(''),
-};
-
-export const buildContent = (value: LargeValue): unknown => CONTENT_BUILDERS[value]();
-
-/** Returns rows with text that is not all ASCII. */
-function buildRows(count: number): { id: number; name: string; note: string }[] {
-  return Array.from({ length: count }, (_, id) => {
-    const note = buildValue(id).text;
-    return { id, name: `Café ${id}`, price: id / 2, tags: ['new', 'sale'], note };
-  });
-}
-
 /** Two multiplicative hashes make the text of each value look random. */
 const FIRST_HASH = { offset: 1, factor: 2654435761 };
 const SECOND_HASH = { offset: 7, factor: 2246822519 };

@@ -114,13 +114,11 @@ export function formatConditions(
   const software = [system, ...Object.entries(versions).map((entry) => entry.join(' '))];
   const all = Object.entries(scenarios);
   const seconds = all.reduce((sum, [, scenario]) => sum + scenario.seconds, 0);
-  // The rounds of `cli-get` are pairs of commands.
-  const withRounds = all.filter(([name]) => name !== 'cli-get');
-  const counts = new Set(withRounds.map(([, scenario]) => scenario.rounds.length));
-  const rounds = counts.size > 0 ? [...counts].join(' or ') : String(sizes.gets);
+  const counts = new Set(all.map(([, scenario]) => scenario.rounds.length));
+  const rounds = [...counts].join(' or ');
   const dates = firstDate === undefined ? date : `${firstDate} to ${date}`;
   const lines = [
-    `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
+    rounds === '1' ? 'One round.' : `Medians of ${rounds} rounds. Ratios are computed per round.`,
     fillSizes(sizeNote, sizes),
     formatOrigin(machine),
     `${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${dates}.`,

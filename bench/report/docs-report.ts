@@ -6,27 +6,29 @@ import {
   summarizeFigure,
 } from './comparison-tables.ts';
 import { FIGURES, fillSizes, type ComparedFigure } from './figures.ts';
-import { formatOrigin, readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.ts';
-import { formatResultTable, ROWS } from './result-table.ts';
-import { evaluateAll, type BenchResults } from './results.ts';
+import { readRepositoryFile, replaceSection, writeRepositoryFiles } from './pages.ts';
+import type { BenchResults } from './results.ts';
 import { SYSTEM_NAMES } from '../systems/system-names.ts';
 
-const RIVALS = ['redis', 'redis-default', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
+const RIVALS = ['redis', 'nats', 'etcd'] as const;
 /** The systems in the charts. */
-const SYSTEMS = ['fsync', 'redis', 'nats', 'etcd'] as const;
+const SYSTEMS = ['fsync', ...RIVALS] as const;
 
 const GUEST_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'guest' || scenario === 'idle');
 /** The selections are fixed, so that they do not depend on which system wins. */
 const CHARTS = {
   throughput: {
     title: 'Throughput of Rumeur, Redis, NATS KV and etcd. Longer bars are better.',
-    figures: ['write.replicated', 'ycsb.a', 'ycsb.b', 'ycsb.c', 'read.gets', 'leader.writes256'],
+    figures: ['write.replicated', 'ycsb.a', 'ycsb.b', 'ycsb.c', 'leader.writes256'],
   },
   costs: {
     title: 'Delay, catch-up time and memory of Rumeur and other systems. Shorter bars are better.',
     figures: [
-      ...['latency.p50', 'latency.warmP50', 'catch-up.join', 'catch-up.rejoinFromLaunch'],
-      ...['catch-up.memory', 'read.memory'],
+      'latency.p50',
+      'latency.warmP50',
+      'catch-up.join',
+      'catch-up.rejoinFromLaunch',
+      'catch-up.memory',
     ],
   },
 };
@@ -58,26 +60,17 @@ export function renderDocs(
     const panels = selectFigures(results, figures).map((figure) => buildPanel(results, figure));
     return { file: `bench-${name}.svg`, title, svg: formatBarChart(title, panels) };
   });
-  const origin = formatOrigin(results.machine);
-  const sections = {
-    rivals: [
-      ...charts.map(({ file, title }) => `![${title}](${file})\n`),
-      formatPromiseTable(results),
-      formatValueTable(results, RIVALS),
-      formatValueTable(results, [], GUEST_FIGURES),
-      formatConditions(results),
-    ]
-      .filter((part) => part !== '')
-      .join('\n'),
-    results: [formatResultTable(evaluateAll(ROWS, results)), ...notes, origin].join('\n'),
-  };
+  const parts = [
+    ...charts.map(({ file, title }) => `![${title}](${file})\n`),
+    formatPromiseTable(results),
+    formatValueTable(results, RIVALS),
+    formatValueTable(results, [], GUEST_FIGURES),
+    [...notes, formatConditions(results)].join('\n'),
+  ];
+  const section = parts.filter((part) => part !== '').join('\n');
   const page = 'docs/internals/benchmarks.md';
-  let text = readPage(page);
-  for (const [name, section] of Object.entries(sections)) {
-    text = replaceSection(text, name, section);
-  }
   return {
-    [page]: text,
+    [page]: replaceSection(readPage(page), 'rivals', section),
     ...Object.fromEntries(charts.map(({ file, svg }) => [`docs/internals/${file}`, svg])),
   };
 }

@@ -1,13 +1,6 @@
 import type { Variant } from '../systems/bench-peer.ts';
 import type { RowSpec } from './result-table.ts';
 import type { BenchSizes } from '../scenarios/core/scenario.ts';
-import {
-  CALL_ROWS,
-  type CallRow,
-  formatCallRow,
-  LEADER_CALL_ROWS,
-  SHAPE_ROWS,
-} from '../scenarios/core/call-rows.ts';
 import { SYSTEM_NAMES } from '../systems/system-names.ts';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
@@ -22,8 +15,6 @@ const ALL = ['before', ...RIVALS] as const;
 const REDIS = ['before', 'redis'] as const;
 const OTHER_REDIS = ['redis-auto', 'redis-everysec'] as const;
 const ETCD = ['before', 'etcd'] as const;
-/** The ways to use ioredis that the `calls` scenario compares. */
-const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
 const BEFORE = ['before'] as const;
 
 /** Returns a function that defines a figure. Its `path` has the form `<scenario>.<figure>`. */
@@ -35,11 +26,6 @@ const define =
   };
 const rate = define('more');
 const cost = define('less');
-
-function defineCall(scenario: string, row: CallRow, rivals: readonly Variant[]): ComparedFigure {
-  const label = formatCallRow(row);
-  return rate(`${scenario}.${label}`, label, ['before', ...rivals]);
-}
 
 export const FIGURES: readonly ComparedFigure[] = [
   rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS]),
@@ -75,15 +61,11 @@ export const FIGURES: readonly ComparedFigure[] = [
   rate('leader.writes256', 'leader writes/s, 256 clients', ETCD),
   rate('leader.reads1', 'linearizable reads/s, 1 client', ETCD),
   rate('leader.reads64', 'linearizable reads/s, 64 clients', ETCD),
-  ...CALL_ROWS.map((row) => defineCall('calls', row, REDIS_CLIENTS)),
-  ...LEADER_CALL_ROWS.map((row) => defineCall('leader-calls', row, ['etcd'])),
-  ...SHAPE_ROWS.map((row) => defineCall('shapes', row, ['redis'])),
   cost('guest.delayP99', 'event loop delay in a join of {keys} keys, p99 ms', BEFORE),
   cost('guest.delayMax', 'event loop delay in a join of {keys} keys, longest ms', BEFORE),
   cost('guest.firstFeed', 'first feed of 11 keys among {keys}, ms', BEFORE),
   cost('guest.feed', 'later feed of 11 keys among {keys}, ms', BEFORE),
   cost('idle.cpu', 'CPU of 20 idle leader buckets, % of a core', BEFORE),
-  cost('cli-get.wall', 'CLI get, ms', BEFORE),
 ];
 
 /** Returns the row that compares Rumeur with one system on one figure. */

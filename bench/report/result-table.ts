@@ -10,6 +10,8 @@ export interface RowSpec {
   readonly against: Variant;
   readonly label: string;
   readonly better: 'more' | 'less';
+  /** The name by which `--interfaces` selects the row. */
+  readonly interface?: string;
 }
 
 export interface ResultRow extends RowSpec {
@@ -47,7 +49,6 @@ export const ROWS: readonly RowSpec[] = [
   row('catch-up', 'rejoin', 'fsync', 'less', 'rejoin after a pause, ms'),
   row('catch-up', 'rejoinBytes', 'fsync', 'less', 'rejoin after a pause, bytes'),
   row('catch-up', 'memory', 'fsync', 'less', 'memory per key, RSS bytes'),
-  row('cli-get', 'wall', 'fsync', 'less', 'CLI get beside `node -e 0`, ms'),
 ];
 
 /** @returns `undefined` when the scenario was not run */

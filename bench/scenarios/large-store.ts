@@ -1,4 +1,4 @@
-/** Measures how the costs of a peer grow with its data. docs/guides/cluster.md has the results. */
+/** Measures how the costs of a peer grow with its data. docs/internals/benchmarks.md has the results. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -46,7 +46,7 @@ const command = new Command('npm run bench -- large-store')
       .argParser((list) => list.split(',').map(parseStore))
       .default(DEFAULT_STORES, DEFAULT_STORES.map(({ keys, valueBytes }) => `${keys}x${valueBytes}`).join()),
   )
-  .option('--report', 'write the table of docs/guides/cluster.md', false)
+  .option('--report', 'write the table of docs/internals/benchmarks.md', false)
   .option('--json', 'print the results as JSON', false)
   .parse();
 const { stores, report, json } = command.opts<{ stores: StoreSize[]; report: boolean; json: boolean }>();
@@ -72,7 +72,7 @@ const rows = titles.map((title) => [
 ]);
 const table = formatAlignedTable(['', ...stores.map(formatStore)], rows);
 console.log(json ? JSON.stringify({ machine, results }) : `${table}\n${formatOrigin(machine)}`);
-if (report) writeSection('docs/guides/cluster.md', 'large-store', table, machine);
+if (report) writeSection('docs/internals/benchmarks.md', 'large-store', table, machine);
 
 function parseStore(text: string): StoreSize {
   const match = /^([1-9]\d*)x([1-9]\d*)$/.exec(text);

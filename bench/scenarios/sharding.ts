@@ -9,7 +9,7 @@ import { eventually } from '../../test/tools/eventually.ts';
 import { parsePositive } from '../../test/tools/parse-positive.ts';
 import { Cluster, type TestPeer } from '../../test/tools/test-peer.ts';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.ts';
-import { formatOrigin, writeSection } from '../report/pages.ts';
+import { formatOrigin } from '../report/pages.ts';
 import { formatAlignedTable } from '../report/result-table.ts';
 import { buildKey, buildValue } from '../harness/test-data.ts';
 import { readCpuMicros } from '../harness/cpu-time.ts';
@@ -23,7 +23,7 @@ const PATIENT = { withinMs: 120_000, everyMs: 250 };
 const REPORT_EVERY_CALLS = 2_000;
 const BATCH_SIZE = 100;
 
-const { writes, shards, concurrency, report, json } = new Command('npm run bench -- sharding')
+const { writes, shards, concurrency, json } = new Command('npm run bench -- sharding')
   .description('Measures the storage, the CPU time and the rebalancing of a sharded bucket. Needs Linux.')
   .option(
     '--writes <n>',
@@ -33,10 +33,9 @@ const { writes, shards, concurrency, report, json } = new Command('npm run bench
   )
   .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
   .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
-  .option('--report', 'write the ratios of the CPU time into docs/internals/benchmarks.md')
   .option('--json', 'print JSON instead of a table')
   .parse()
-  .opts<Record<'writes' | 'shards' | 'concurrency', number> & { report?: true; json?: true }>();
+  .opts<Record<'writes' | 'shards' | 'concurrency', number> & { json?: true }>();
 
 const printStep = (step: string): void => {
   console.error(`${process.uptime().toFixed(1).padStart(6)} s  ${step}`);
@@ -244,10 +243,4 @@ if (json) {
     `\n${rates.join(' and ')} writes per second; the rebalancing took ${(sharded.rebalanceMs / 1000).toFixed(1)} s`,
   );
   others.warn();
-}
-if (report) {
-  const single = (sharded.cpuMicrosPerWrite / full.cpuMicrosPerWrite).toFixed(2);
-  const batched = (sharded.cpuMicrosPerBatchedWrite / full.cpuMicrosPerBatchedWrite).toFixed(2);
-  const text = `Compared with full replication on ${PEERS} peers, single writes took ${single} times the CPU time, and batches of ${BATCH_SIZE} took ${batched} times.`;
-  writeSection('docs/internals/benchmarks.md', 'sharding', text, machine);
 }

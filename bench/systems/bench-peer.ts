@@ -2,12 +2,11 @@ import type { ConfigInput, Database } from '../../src/index.ts';
 import type { BenchValue } from '../harness/test-data.ts';
 
 /**
- * A database server that the benchmark compares with Rumeur. `redis-default` is Redis with the defaults of
- * ioredis, and `redis-auto` with its automatic pipelining. `redis-everysec` also has the default flush interval.
+ * A database server that the benchmark compares with Rumeur. `redis-auto` is Redis with the automatic
+ * pipelining of ioredis. `redis-everysec` also has the default flush interval.
  * `redis-tuned` serves the web application with a client-side cache, and renews no session.
  */
-export type Rival =
-  'redis' | 'redis-default' | 'redis-auto' | 'redis-everysec' | 'redis-tuned' | 'nats' | 'etcd';
+export type Rival = 'redis' | 'redis-auto' | 'redis-everysec' | 'redis-tuned' | 'nats' | 'etcd';
 /**
  * The system under test. `fsync` is Rumeur with its defaults, and `buffered` and `memory` are its other
  * storage modes. `before` is another build of Rumeur with its defaults. `plain` is the baseline peer.
@@ -17,6 +16,8 @@ export type Variant = 'none' | 'bare' | 'plain' | 'fsync' | 'buffered' | 'memory
 
 export interface ServerAddress {
   readonly port: number;
+  /** The process of a server of Redis or etcd. */
+  readonly pid?: number | undefined;
   /** The HTTP monitoring port of a NATS server. */
   readonly monitorPort?: number;
 }
@@ -44,11 +45,6 @@ export interface BenchPeerSettings {
   readonly config?: Partial<ConfigInput> | undefined;
 }
 
-/** The calls of an application. */
-export interface CallTarget extends Pick<BenchPeer, 'get' | 'incr'> {
-  set(key: string, value: BenchValue): Promise<unknown> | undefined;
-}
-
 /**
  * The operations that the benchmark calls on every system, inside the peer's own process. For a rival, this
  * is a client of one server.
@@ -65,7 +61,6 @@ export interface BenchPeer {
   /** Writes many keys in the fastest way available. */
   load(rows: readonly (readonly [key: string, value: BenchValue])[]): Promise<unknown> | undefined;
   get(key: string): Promise<unknown>;
-  incr?(key: string): Promise<unknown>;
   /** Returns the number of stored keys. */
   keys(): number | Promise<number>;
   /** Returns the number of connected peers. */

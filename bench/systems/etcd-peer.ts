@@ -21,7 +21,7 @@ export class EtcdPeer implements BenchPeer {
 
   set(key: string, value: BenchValue): Promise<unknown> {
     const request = encodeField(REQUEST.key, key) + encodeField(REQUEST.value, JSON.stringify(value));
-    return this.#grpc.call('/etcdserverpb.KV/Put', Buffer.from(request));
+    return this.#grpc.call('/etcdserverpb.KV/Put', request);
   }
 
   async load(rows: readonly (readonly [string, BenchValue])[]): Promise<void> {
@@ -45,13 +45,13 @@ export class EtcdPeer implements BenchPeer {
   }
 
   async links(): Promise<number> {
-    const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', Buffer.alloc(0));
+    const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', '');
     return readFields(response, RESPONSE.members).length - 1;
   }
 
   watch(prefix: string, listener: BenchChangeListener): Promise<void> {
     const range = encodeField(REQUEST.key, prefix) + encodeField(REQUEST.rangeEnd, `${prefix}\x7f`);
-    const request = Buffer.from(encodeField(REQUEST.createWatch, range));
+    const request = encodeField(REQUEST.createWatch, range);
     // The first response confirms the watch.
     return new Promise((resolve) =>
       this.#grpc.subscribe('/etcdserverpb.Watch/Watch', request, (response) => {
@@ -69,6 +69,6 @@ export class EtcdPeer implements BenchPeer {
   }
 
   #range(fields: string): Promise<Buffer> {
-    return this.#grpc.call('/etcdserverpb.KV/Range', Buffer.from(fields + encodeFlag(REQUEST.serializable)));
+    return this.#grpc.call('/etcdserverpb.KV/Range', fields + encodeFlag(REQUEST.serializable));
   }
 }

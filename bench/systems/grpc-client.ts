@@ -30,7 +30,8 @@ const FIRST_INDEX = 62;
 const PREFIX_BYTES = 5;
 
 /**
- * A minimal gRPC client for small requests that never fill a flow-control window. It encodes frames by
+ * A minimal gRPC client for requests of up to 16 KiB, which is one frame, and less than 2 GiB of responses. It
+ * takes the encoded messages of `protobuf.ts`, and tracks no flow-control window. It encodes frames by
  * hand, because `node:http2` creates a stream object per call, which would take CPU time away from the server
  * under test.
  */
@@ -55,13 +56,13 @@ export class GrpcClient {
     this.#send(WINDOW_UPDATE, 0, 0, WIDE_WINDOW);
   }
 
-  call(path: string, message: Buffer): Promise<Buffer> {
+  call(path: string, message: string): Promise<Buffer> {
     const stream = this.#request(path, message, END_STREAM);
     return new Promise((resolve, reject) => this.#waiting.set(stream, { resolve, reject }));
   }
 
   /** Sends one message on a bidirectional stream, and passes each response message to `listener`. */
-  subscribe(path: string, message: Buffer, listener: (message: Buffer) => void): void {
+  subscribe(path: string, message: string, listener: (message: Buffer) => void): void {
     let rest: Buffer = Buffer.alloc(0);
     const stream = this.#request(path, message, 0);
     this.#streams.set(stream, (bytes) => {
@@ -79,7 +80,7 @@ export class GrpcClient {
     this.#socket.destroy();
   }
 
-  #request(path: string, message: Buffer, flags: number): number {
+  #request(path: string, message: string, flags: number): number {
     // The streams that a client opens have odd ids.
     this.#stream += 2;
     const stream = this.#stream;
@@ -87,7 +88,7 @@ export class GrpcClient {
     // The length fits in four bytes, so this also sets the first byte, the compression flag, to 0.
     prefix.writeUIntBE(message.length, 0, PREFIX_BYTES);
     this.#send(HEADERS, END_HEADERS, stream, this.#cachedHeaders.get(path) ?? this.#encodeHeaders(path));
-    this.#send(DATA, flags, stream, prefix, message);
+    this.#send(DATA, flags, stream, prefix, Buffer.from(message, 'latin1'));
     return stream;
   }
 
@@ -157,14 +158,14 @@ export class GrpcClient {
     } else if (type === GOAWAY) {
       this.close();
     } else if (call && type === DATA) {
-      call.answer = payload.subarray(PREFIX_BYTES);
+      call.answer = call.answer ? Buffer.concat([call.answer, payload]) : payload;
     } else if (type === DATA) {
       this.#streams.get(stream)?.(payload);
     } else if (call && endsStream) {
       this.#waiting.delete(stream);
       // A response without a message means that the unary call failed, so there is no need to decode the gRPC
       // status.
-      if (call.answer) call.resolve(call.answer);
+      if (call.answer) call.resolve(call.answer.subarray(PREFIX_BYTES));
       else call.reject(new Error('gRPC call failed'));
     }
   }

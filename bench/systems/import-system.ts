@@ -2,7 +2,6 @@ import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
 const REDIS_BATCHING = {
   redis: 'corked',
-  'redis-default': 'none',
   'redis-auto': 'auto',
   'redis-everysec': 'auto',
   'redis-tuned': 'none',
@@ -23,7 +22,6 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
       return () => BaselinePeer.open(peers);
     }
     case 'redis':
-    case 'redis-default':
     case 'redis-everysec':
     case 'redis-tuned':
     case 'redis-auto': {

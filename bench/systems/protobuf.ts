@@ -1,4 +1,7 @@
-/** The part of the Protocol Buffers encoding that the etcd clients need: varints and byte strings. */
+/**
+ * The part of the Protocol Buffers encoding that the etcd clients need: varints and byte strings. An encoded
+ * message is a string with one character for each byte.
+ */
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 /** A tag is the field number times this factor, plus the wire type. */
@@ -6,16 +9,22 @@ const WIRE_TYPES = 8;
 /** Each byte of a varint holds one digit in this base. All bytes but the last have the base added. */
 const VARINT_BASE = 128;
 
-/** Encodes a field of fewer than 128 ASCII characters. The text can be an encoded message. */
-export function encodeField(number: number, text: string): string {
-  if (text.length >= VARINT_BASE) {
-    throw new Error(`a field must be shorter than 128 bytes, got ${text.length}`);
-  }
-  return String.fromCharCode(WIRE_TYPES * number + LENGTH_DELIMITED, text.length) + text;
+function encodeVarint(value: number): string {
+  if (value < VARINT_BASE) return String.fromCharCode(value);
+  const lowest = String.fromCharCode(VARINT_BASE + (value % VARINT_BASE));
+  return lowest + encodeVarint(Math.floor(value / VARINT_BASE));
 }
 
+/** Encodes a field of ASCII text, or of an encoded message. */
+export const encodeField = (number: number, text: string): string =>
+  encodeVarint(WIRE_TYPES * number + LENGTH_DELIMITED) + encodeVarint(text.length) + text;
+
+/** Encodes a field with an integer that is not negative. */
+export const encodeInteger = (number: number, value: number): string =>
+  encodeVarint(WIRE_TYPES * number + VARINT) + encodeVarint(value);
+
 /** Encodes a boolean field that is true. */
-export const encodeFlag = (number: number): string => String.fromCharCode(WIRE_TYPES * number + VARINT, 1);
+export const encodeFlag = (number: number): string => encodeInteger(number, 1);
 
 /** Returns every value of a field: a number for a varint, and bytes otherwise. */
 export function readFields(message: Buffer, number: number): (number | Buffer)[] {

@@ -59,11 +59,6 @@ export class RedisPeer implements BenchPeer {
     return json === null ? undefined : JSON.parse(json);
   }
 
-  incr(key: string): Promise<unknown> {
-    if (this.#isCorked) coalesceWrites(this.#client.stream);
-    return this.#client.incr(key);
-  }
-
   async keys(): Promise<number> {
     try {
       return await this.#client.dbsize();

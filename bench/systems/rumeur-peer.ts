@@ -8,10 +8,11 @@ import type { BenchPeer, BenchPeerSettings } from './bench-peer.ts';
 
 export const THIS_CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
-type Subpath = '.' | './client' | './express-session' | './rate-limit' | './socket.io' | './tls';
+/** A key of `exports` in `package.json`. */
+type Subpath = '.' | `./${string}`;
 /** A file, or the target of each condition. */
 type ExportTarget = string | { readonly [condition: string]: ExportTarget };
-type PackageExports = Record<Subpath, ExportTarget>;
+type PackageExports = Partial<Record<Subpath, ExportTarget>>;
 
 const IMPORT_CONDITIONS = ['node', 'import', 'default'];
 
@@ -38,7 +39,9 @@ function selectFile(target: ExportTarget): string {
 
 /** Returns the file that Node.js loads from a checkout for `import 'rumeur'`, or for one of its subpaths. */
 export function findLibraryEntry(checkout: string, subpath: Subpath = '.'): string {
-  return join(checkout, selectFile(readExports(checkout)[subpath]));
+  const target = readExports(checkout)[subpath];
+  if (target === undefined) throw new Error(`${checkout} does not export ${subpath}`);
+  return join(checkout, selectFile(target));
 }
 
 /** Imports the library as an application does, so that two builds are loaded in the same way. */
@@ -50,10 +53,10 @@ export function importLibrary<Module = { Peer: typeof Peer }>(
   return import(entry.href) as Promise<Module>;
 }
 
-/** Connects with the `rumeur/client` of a checkout. A list of endpoints selects the cluster client. */
-export async function connectClient(checkout: string, endpoints: string | string[]): Promise<Database> {
+/** Connects with the cluster client of a checkout. */
+export async function connectClient(checkout: string, endpoints: readonly string[]): Promise<Database> {
   const client = await importLibrary<{ connect: typeof connect }>(checkout, './client');
-  return typeof endpoints === 'string' ? client.connect(endpoints) : client.connect({ endpoints });
+  return client.connect({ endpoints: [...endpoints] });
 }
 
 /** A build whose config has no field `acks` replicates asynchronously without it. */

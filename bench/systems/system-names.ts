@@ -5,7 +5,6 @@ export const SYSTEM_NAMES: Readonly<Record<Variant, string>> = {
   before: 'before',
   fsync: 'Rumeur',
   redis: 'Redis',
-  'redis-default': 'Redis, default client',
   'redis-auto': 'Redis, auto-pipelined',
   'redis-everysec': 'Redis, everysec',
   'redis-tuned': 'Redis, tuned',

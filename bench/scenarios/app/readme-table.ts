@@ -9,7 +9,26 @@ import type { Variant } from '../../systems/bench-peer.ts';
 import { SYSTEM_NAMES } from '../../systems/system-names.ts';
 import { type AppMetric, CLIENT, EMBEDDED, formatFigureName } from './figures.ts';
 
-const OTHERS = ['redis', 'etcd', 'nats', 'bare'] as const;
+const OTHERS = ['redis', 'redis-tuned', 'etcd', 'nats', 'bare'] as const;
+
+/** What each column guarantees about an acknowledged write: the disks that have flushed it, and the reads that see it. */
+const GUARANTEES = {
+  embedded: { disks: 1, readers: 'all peers' },
+  client: { disks: 1, readers: 'peers, not caches' },
+  redis: { disks: 1, readers: 'primary' },
+  'redis-tuned': { disks: 1, readers: 'primary, not caches' },
+  etcd: { disks: 2, readers: 'leader' },
+  nats: { disks: 0, readers: 'leader' },
+  bare: { disks: 1, readers: 'all processes' },
+};
+
+function formatGuarantees(): string[][] {
+  const columns = (['embedded', 'client', ...OTHERS] as const).map((name) => GUARANTEES[name]);
+  return [
+    ['Copies flushed at acknowledgement', ...columns.map(({ disks }) => String(disks))],
+    ['Then visible at', ...columns.map(({ readers }) => readers)],
+  ];
+}
 
 interface Row {
   readonly title: string;
@@ -46,13 +65,14 @@ function formatRow(row: Row): string[] {
 export function formatReadmeTable(core: BenchResults, app: BenchResults): string {
   const rows: Row[] = [
     { title: 'Reads/s', results: core, scenario: 'ycsb', figure: 'c' },
-    { title: 'Replicated writes/s', results: core, scenario: 'write', figure: 'replicated' },
+    { title: 'Replicated writes/s, `acks: 1`', results: core, scenario: 'write', figure: 'replicated' },
     defineAppRow('Site, requests/s', app, 'app', 'requests/s'),
     defineAppRow('Shop, requests/s', app, 'shop', 'requests/s'),
     defineAppRow('Shop, wrong visits, %', app, 'shop', 'wrong visits, %'),
   ];
   const systems = ['Rumeur, embedded', 'Rumeur, client', ...OTHERS.map((variant) => SYSTEM_NAMES[variant])];
-  const table = formatAlignedTable(['Three copies, warm (cold)', ...systems], rows.map(formatRow));
+  const cells = [...formatGuarantees(), ...rows.map(formatRow)];
+  const table = formatAlignedTable(['Three copies, warm (cold)', ...systems], cells);
   const rounds = app.scenarios['shop']?.rounds.length ?? 0;
   const runs = rounds === 1 ? 'One run' : `Medians of ${rounds} runs`;
   const origins = new Set([core, app].map(({ machine }) => formatOrigin(machine)));

@@ -14,15 +14,8 @@ const PHASES = { settle: 15, measured: 4 };
 export const idle = runInterleaved('idle', (options, { durationMs }) =>
   BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const peer = cluster.at(0);
-    const create = async (name: string): Promise<void> => {
-      await peer.call('createBucket', {
-        name,
-        options: { policy: 'leader', forward: true },
-        copies: CLUSTER_SIZE,
-      });
-      // The write proves that the bucket has a leader.
-      await peer.call('fillKeys', { bucket: name, count: 1, inFlight: 1 });
-    };
+    const create = (name: string): Promise<void> =>
+      peer.call('createBucket', { name, options: { policy: 'leader', forward: true }, copies: CLUSTER_SIZE });
     await Promise.all(Array.from({ length: BUCKETS }, (_, i) => create(`idle${i}`)));
     await wait(PHASES.settle * durationMs);
     const before = await cluster.getUsage();

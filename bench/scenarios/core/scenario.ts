@@ -11,17 +11,16 @@ export interface BenchSizes {
   readonly keys: number;
   /** How many of the `keys` a peer misses while it is offline. */
   readonly missed: number;
-  /**
-   * The number of measurements in the `cli-get` scenario. Each measurement runs the CLI once and an empty
-   * Node script once.
-   */
-  readonly gets: number;
   /** The number of keys in the `read` scenario. */
   readonly readKeys: number;
   /** The number of keys in the `ycsb` scenario. */
   readonly records: number;
   /** The duration of each measurement that runs for a fixed time. */
   readonly durationMs: number;
+  /** The length of a window in the `operations` scenario. */
+  readonly windowMs: number;
+  /** The factor for the inputs of that scenario. */
+  readonly scale: number;
 }
 
 /** The metrics of one variant in one round, by name. */
@@ -32,7 +31,7 @@ export type BenchMetrics = Readonly<Record<string, number>>;
  */
 export type BenchRound = Readonly<Partial<Record<Variant, BenchMetrics>>>;
 
-interface BenchContext {
+export interface BenchContext {
   readonly sizes: BenchSizes;
   readonly rounds: number;
   /** The variants to measure in this scenario. */

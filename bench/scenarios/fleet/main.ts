@@ -17,7 +17,7 @@ const command = new Command('npm run bench -- fleet')
   .option('--sizes <list>', 'comma-separated numbers of peers', parseSizes, DEFAULT_SIZES)
   .option('--rounds <n>', 'runs of each size; the table shows the median and the range', parsePositive, 1)
   .option('--chart <file>', 'also draw the results into this SVG file')
-  .option('--report', 'write the table and the chart of docs/guides/cluster.md', false)
+  .option('--report', 'write the table and the chart of docs/internals/benchmarks.md', false)
   .option('--json', 'print the results of every round as JSON', false)
   .parse();
 const { sizes, rounds, chart, report, json } = command.opts<{
@@ -65,8 +65,8 @@ if (json) {
 }
 if (chart !== undefined) writeFileSync(chart, formatFleetChart(results));
 if (report) {
-  writeSection('docs/guides/cluster.md', 'fleet', figures, machine);
-  writeRepositoryFiles({ 'docs/guides/sizing.svg': formatFleetChart(results) });
+  writeSection('docs/internals/benchmarks.md', 'fleet', figures, machine);
+  writeRepositoryFiles({ 'docs/internals/bench-fleet.svg': formatFleetChart(results) });
 }
 
 function parseSizes(text: string): number[] {

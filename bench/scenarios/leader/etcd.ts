@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../../test/tools/eventually.ts';
 import { findFreePorts } from '../../../test/tools/ports.ts';
+import type { ServerAddress } from '../../systems/bench-peer.ts';
 import { ServerProcess } from '../../systems/servers/server-process.ts';
 import { encodeField } from '../../systems/protobuf.ts';
 import { type SystemUnderTest, type LeaderConnection, VOTERS } from './system-under-test.ts';
@@ -14,8 +15,8 @@ const VALUE_FIELD = 2;
 const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
 
 export interface EtcdCluster extends SystemUnderTest {
-  /** Waits for a leader, and returns the client ports, starting with that of the leader. */
-  listPorts(): Promise<number[]>;
+  /** Waits for a leader, and returns the members, starting with the leader. */
+  listMembers(): Promise<ServerAddress[]>;
 }
 
 /**
@@ -49,9 +50,11 @@ export async function startEtcd(program: string, parent: string): Promise<EtcdCl
   };
   return {
     connect: async () => connectTo(await waitForLeader()),
-    async listPorts() {
-      const first = await waitForLeader();
-      return [first, ...ports.filter((port) => port !== first)];
+    async listMembers() {
+      const leaderPort = await waitForLeader();
+      const members = ports.map((port, i) => ({ port, pid: servers[i]?.pid }));
+      const followers = members.filter(({ port }) => port !== leaderPort);
+      return [...members.filter(({ port }) => port === leaderPort), ...followers];
     },
     async stop() {
       await Promise.all(servers.map((server) => server.kill()));
@@ -72,11 +75,8 @@ function connectTo(port: number): LeaderConnection {
   const grpc = new GrpcClient(port);
   return {
     set: (key, json) =>
-      grpc.call(
-        '/etcdserverpb.KV/Put',
-        Buffer.from(encodeField(KEY_FIELD, key) + encodeField(VALUE_FIELD, json)),
-      ),
-    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(KEY_FIELD, key))),
+      grpc.call('/etcdserverpb.KV/Put', encodeField(KEY_FIELD, key) + encodeField(VALUE_FIELD, json)),
+    get: (key) => grpc.call('/etcdserverpb.KV/Range', encodeField(KEY_FIELD, key)),
     close: () => grpc.close(),
   };
 }

@@ -31,7 +31,7 @@ export function createRedisGroup(program: string, folder: string, appendfsync = 
         settings.flatMap(([name, value]) => [`--${name}`, value]),
       );
       await eventually('Redis listens', () => probe(port), { everyMs: 2 });
-      return { port };
+      return { port, pid: servers[position].pid };
     },
     stop: async (position) => servers[position]?.kill('SIGTERM'),
     // SIGTERM also ends the child processes that rewrite the AOF. Replicas go first, because a primary waits

@@ -15,7 +15,6 @@ const REDIS = { program: 'redis-server', debianPackage: 'redis-server', start: c
 
 export const RIVALS: Readonly<Record<Rival, RivalServer>> = {
   redis: REDIS,
-  'redis-default': REDIS,
   'redis-auto': REDIS,
   'redis-tuned': REDIS,
   'redis-everysec': { ...REDIS, start: (program, folder) => createRedisGroup(program, folder, 'everysec') },
@@ -48,8 +47,8 @@ async function startEtcdGroup(program: string, folder: string): Promise<ServerGr
   const cluster = await startEtcd(program, folder);
   return {
     async start(position) {
-      const ports = await cluster.listPorts();
-      return { port: ports[position] ?? 0 };
+      const members = await cluster.listMembers();
+      return members[position] ?? { port: 0 };
     },
     close: () => cluster.stop(),
   };

@@ -38,3 +38,25 @@ test('npm run bench -- app serves the application on Rumeur and on Redis, and re
   expect(rows[0]?.ratio.median).toBeGreaterThan(0);
   expect(await readdir(folder)).toEqual([]);
 }, 120_000);
+
+test('npm run bench -- operations checks a row of each kind of caller, and removes its data', async () => {
+  requireProgram('redis-server');
+  requireProgram('etcd');
+  const rows = ': (leader set and take|get( .embedded.)?, small), 1 caller';
+  const options = ['--quick', '--rows', rows, '--interfaces', 'embedded,openShared,client,http,cli,keyv'];
+  const argv = [join(ROOT, 'scripts/run.ts'), 'bench', 'operations', ...options, '--json', '--data', folder];
+  const { stdout } = await promisify(execFile)(process.execPath, argv);
+  const results = JSON.parse(stdout) as { rows: ResultRow[] };
+  expect(results.rows.map(({ label }) => label)).toEqual([
+    'embedded: get, small, 1 caller, to Redis',
+    'openShared: get, small, 1 caller, to Redis',
+    'client: get, small, 1 caller, to Redis',
+    'http: get, small, 1 caller, to Redis',
+    'embedded: leader set and take, 1 caller, to etcd',
+    'openShared: leader set and take, 1 caller, to etcd',
+    'client: leader set and take, 1 caller, to etcd',
+    'cli: get, small, 1 caller, to Redis',
+    'keyv: get (embedded), small, 1 caller, to Redis',
+  ]);
+  expect(await readdir(folder)).toEqual([]);
+}, 120_000);

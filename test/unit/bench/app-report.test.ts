@@ -54,9 +54,15 @@ test('compares each setup only with a Redis that has as many copies', () => {
 
 test('the README shows where Rumeur wins and where it loses, with the limit of the design', () => {
   const readme = render(ROUND)['README.md'];
-  expect(readme).toContain('| Shop, requests/s | 100 (50.0) | 100 | 200 | | | 300 |');
-  expect(readme).toContain('| Shop, wrong visits, % | 100 | 100 | 200 | | | 300 |');
-  expect(readme).toContain('| Replicated writes/s | 600 | | 800 | 100 | | |');
+  expect(readme).toContain('| Shop, requests/s | 100 (50.0) | 100 | 200 | 400 | | | 300 |');
+  expect(readme).toContain('| Shop, wrong visits, % | 100 | 100 | 200 | 400 | | | 300 |');
+  expect(readme).toContain('| Replicated writes/s, `acks: 1` | 600 | | 800 | | 100 | | |');
+});
+
+test('the README gives the guarantee of each column', () => {
+  const readme = render(ROUND)['README.md'];
+  expect(readme).toContain('| Rumeur, client | Redis | Redis, tuned | etcd | NATS KV | bare Socket.IO |');
+  expect(readme).toContain('| Copies flushed at acknowledgement | 1 | 1 | 1 | 1 | 2 | 0 | 1 |');
 });
 
 test('the page shows the cold start beside the warm rate', () => {

@@ -67,9 +67,9 @@ describe('the benchmark report', () => {
     expect(renderDocs(results, [], (path) => files[path] ?? '')).toEqual(files);
   });
 
-  test.each(['rivals', 'results'])('names the commit in the section %s', (name) => {
+  test('names the commit in its section', () => {
     const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
-    const section = files['docs/internals/benchmarks.md']?.split(`bench:${name} -->`)[1];
+    const section = files['docs/internals/benchmarks.md']?.split('bench:rivals -->')[1];
     expect(section).toContain('Recorded at commit `abc1234`');
   });
 

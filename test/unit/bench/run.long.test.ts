@@ -36,7 +36,7 @@ describe('npm run bench', () => {
   }, 120_000);
 
   test('--check builds the base, and leaves every row undecided after one round', async () => {
-    const options = '--check --base HEAD --only calls,leader-calls,guest,idle --rounds 1 --json'.split(' ');
+    const options = '--check --base HEAD --only write,guest,idle --rounds 1 --json'.split(' ');
     const argv = [...BENCH, ...options, '--keys', '200', '--duration', '100', '--data', folder];
     const failure = await run(process.execPath, argv).catch((error: unknown) => error);
     const { code, stdout } = failure as { code: number; stdout: string };
