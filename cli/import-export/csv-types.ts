@@ -7,7 +7,7 @@ import { validateAndCompact } from '../../src/model/base/json-text.ts';
 import type { Table } from './csv-dialect.ts';
 import { shorten } from './text.ts';
 
-export const TYPES_COLUMN = 'rumeurTypes';
+const TYPES_COLUMN = 'rumeurTypes';
 const TYPES_PREFIX = `${TYPES_COLUMN}:`;
 
 /** `text` is the default. `key` is a part of the key that the value itself lacks. */

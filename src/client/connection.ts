@@ -20,7 +20,6 @@ import type { Reply } from '../contract/operation.ts';
 import {
   CALLS_EVENT,
   MAX_PACKET_CALLS,
-  MIN_ATTACHED_LENGTH,
   PacketBuilder,
   REPLIES_EVENT,
   type ReplyPacket,
@@ -42,7 +41,7 @@ import type {
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.ts';
 import { encodeClamp, explainBoundRefusal } from '../contract/operations/clamp-option.ts';
-import { MAX_TIMER_MS } from '../contract/limits.ts';
+import { MAX_TIMER_MS, MIN_ATTACHED_LENGTH } from '../contract/limits.ts';
 import {
   observeProgress,
   retryWebSocket,

@@ -3,7 +3,8 @@
  * dispatcher of an embedded peer, and the remote client.
  *
  * Names, arguments, options and replies follow `OperationMap`. Values are passed as stored text
- * (`encodeValue`), and those of `get` and `set` may be bytes (`StoredValue`). A call to an embedded peer needs no other serialisation.
+ * (`encodeValue`), and those of `get` and `set` may be bytes (`StoredValue`). A call to an embedded peer needs
+ * no other serialisation.
  */
 import type { RumeurError } from '../model/base/errors.ts';
 import type { ValueLimits } from './json-validation.ts';

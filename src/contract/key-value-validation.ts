@@ -1,8 +1,7 @@
 import { invalidArgument, RumeurError, toRumeurError } from '../model/base/errors.ts';
 import { MAX_KEY_BYTES } from '../model/base/ids.ts';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.ts';
-import { MAX_LIST } from './limits.ts';
-import { MIN_ATTACHED_LENGTH } from './pipelining.ts';
+import { MAX_LIST, MIN_ATTACHED_LENGTH } from './limits.ts';
 import { parseExactly, stringifyExactly } from './long-integer.ts';
 import {
   isBinaryText,

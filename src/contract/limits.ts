@@ -7,6 +7,11 @@ export const MAX_PAGE_ROWS = 10_000;
  * requested.
  */
 export const MAX_PAGE_BYTES = 8 * 2 ** 20;
+/**
+ * A value of at least this length is sent as an attachment. A `set` counts characters, and a `get` counts
+ * bytes. A shorter value stays in the JSON text of its packet.
+ */
+export const MIN_ATTACHED_LENGTH = 1024;
 export { MAX_TTL_MS } from '../model/base/time-units.ts';
 export { MAX_LIST } from '../model/base/list-limits.ts';
 /** A metrics sample or a node summary lists at most this many lagging or unreachable peers. */

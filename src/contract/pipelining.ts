@@ -17,12 +17,6 @@ export const MAX_PACKET_CALLS = 32;
 /** A sender does not combine more characters than this. A longer call or reply gets a packet of its own. */
 const MAX_COMBINED_LENGTH = 16_384;
 
-/**
- * A value of at least this length is sent as an attachment. A `set` counts characters, and a `get` counts
- * bytes. A shorter value stays in the JSON text of its packet.
- */
-export const MIN_ATTACHED_LENGTH = 1024;
-
 /** The large values of a packet. They share one binary attachment, and the calls or replies omit them. */
 export interface AttachedValues {
   /** The length of the value of each call or reply, or 0 if it has no attached value. */

@@ -1,4 +1,3 @@
-import type { StreamItem } from '../invoker.ts';
 import type { PeerRef } from '../schemas/shared-reply-fields.ts';
 import type { Row } from './rows.ts';
 
@@ -78,7 +77,7 @@ export function toFeedItems(
 }
 
 /** A message for the current subscribers of a topic. */
-export interface TopicMessage extends StreamItem {
+export interface TopicMessage extends Readonly<Record<string, unknown>> {
   readonly topic: string;
   /** The payload, encoded like a stored value. */
   readonly message: string;

@@ -406,7 +406,7 @@ export class Frame {
   /** Returns the contexts of all writes in order, or an empty list if no write has one. */
   contexts(): readonly (VersionVector | undefined)[] {
     if (this.#contextsAt === this.#valuesAt) return NONE;
-    if (Array.isArray(this.#contexts)) return this.#contexts;
+    if (this.#contexts && !(this.#contexts instanceof ContextTable)) return this.#contexts;
     if (lastContexts?.frame !== this) {
       lastContexts = { frame: this, contexts: unpackContexts(this.writerId, this.#readContextSection()) };
     }

@@ -29,7 +29,7 @@ import {
   parseHeader,
 } from './parse-call.ts';
 import { ReplyQueue } from './reply-queue.ts';
-import { CALLS_EVENT, MIN_ATTACHED_LENGTH } from '../../contract/pipelining.ts';
+import { CALLS_EVENT } from '../../contract/pipelining.ts';
 import {
   ITEMS_EVENT,
   LIBRARY_HANDSHAKE,
@@ -52,7 +52,7 @@ import { type EventLimits, maxMessageBytes } from './limits.ts';
 import { Outbox, type Outboxes } from './outbox.ts';
 import { trackClient } from './track-client.ts';
 import type { TokenRefresher } from './token-refresher.ts';
-import { MAX_TIMER_MS } from '../../contract/limits.ts';
+import { MAX_TIMER_MS, MIN_ATTACHED_LENGTH } from '../../contract/limits.ts';
 
 /** The state that all connections of one server share. */
 export interface ServerState extends ServerLoad {

@@ -275,7 +275,7 @@ describe('examples/chat', () => {
     await using gus = await visitThroughRelay(1, 'Gus');
     const { page, relay } = gus;
     const texts = numberTexts('Missed', 60);
-    const outage = Promise.withResolvers<void>();
+    const outage = Promise.withResolvers<undefined>();
     relay.opened = outage.promise;
     await relay.socket?.close();
     await page.getByRole('status').getByText('chat-2 is unreachable').waitFor();
@@ -283,7 +283,7 @@ describe('examples/chat', () => {
       await submitMessages(pages[0], texts.slice(end - 20, end));
       await waitForMessages(pages[0], 'Missed', texts.slice(0, end));
     }
-    outage.resolve();
+    outage.resolve(undefined);
     await waitForMessages(page, 'Missed', texts);
     expect(await page.locator('body').textContent()).not.toContain('unreachable');
 

@@ -61,8 +61,9 @@ test('an erasure at any point of 250 increments removes exactly the earlier ones
 
 test('an erasure within a longer burst loses no later increment', () => {
   const cell = count(listTimes(1, 400));
-  for (const time of listTimes(1, 400))
+  for (const time of listTimes(1, 400)) {
     expect(readAfterErasure(cell, time)).toBeGreaterThanOrEqual(401 - time);
+  }
 });
 
 test('a linked peer and the window of a rate limit store no earlier totals', () => {
