@@ -1,4 +1,5 @@
 /* Decides what a restore does to one key. After the plan is applied, a second plan writes nothing. */
+import { splitJson } from '../../model/base/json-text.ts';
 import type { Cell } from '../../model/cell.ts';
 import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.ts';
 import type { Policy } from '../../model/policies/policy.ts';
@@ -19,6 +20,8 @@ interface PlanMode {
   readonly replace: boolean;
   /** Whether the caller gives the bucket's default TTL to an entry without an expiry. It then equals any expiry. */
   readonly takesDefaultTtl: boolean;
+  /** Whether the order of an object's fields is irrelevant. A CSV file gives all records that of its columns. */
+  readonly ignoresFieldOrder?: boolean;
 }
 
 /** A write with this context replaces nothing, so it becomes a sibling of the earlier writes. */
@@ -33,7 +36,7 @@ export function planKey(
   policy: Policy,
   cell: Cell,
   wanted: readonly RestoreEntry[],
-  { replace, takesDefaultTtl }: PlanMode,
+  mode: PlanMode,
   now: ReadClock,
 ): KeyPlan | undefined {
   const visible = filterVisible(policy.resolve(cell), now);
@@ -50,9 +53,9 @@ export function planKey(
   }
   const isUnchanged =
     current.length === wanted.length &&
-    current.every((entry, i) => isEqual(entry, wanted[i] as RestoreEntry, takesDefaultTtl));
+    current.every((entry, i) => isEqual(entry, wanted[i] as RestoreEntry, mode));
   if (isUnchanged) return { outcome: 'unchanged' };
-  if (!replace) return { outcome: 'exists' };
+  if (!mode.replace) return { outcome: 'exists' };
   // If the first write wins, no later write can change the key.
   if (policy.superseder === 'older') return { outcome: 'immutable' };
   const remove = { key: firstCurrent.key, value: null };
@@ -66,11 +69,20 @@ export function planKey(
   return { outcome: 'replaced', ops: [{ ...remove, deletesOldTotalsOnly: true }, ...ops] };
 }
 
-function isEqual(current: RestoreEntry, wanted: RestoreEntry, takesDefaultTtl: boolean): boolean {
-  const hasAnyExpiry = takesDefaultTtl && wanted.expiresAt === undefined;
+function isEqual(current: RestoreEntry, wanted: RestoreEntry, mode: PlanMode): boolean {
+  const hasAnyExpiry = mode.takesDefaultTtl && wanted.expiresAt === undefined;
   if (!hasAnyExpiry && current.expiresAt !== wanted.expiresAt) return false;
-  return current.value === wanted.value && JSON.stringify(current.tags) === JSON.stringify(wanted.tags);
+  if (JSON.stringify(current.tags) !== JSON.stringify(wanted.tags)) return false;
+  if (current.value === wanted.value) return true;
+  return mode.ignoresFieldOrder === true && haveSameFields(current.value, wanted.value);
 }
+
+function haveSameFields(a: string, b: string): boolean {
+  const areObjects = a.startsWith('{') && b.startsWith('{');
+  return areObjects && a.length === b.length && sortFields(a) === sortFields(b);
+}
+
+const sortFields = (json: string): string => splitJson(json).sort().join();
 
 function toOps(policy: Policy, entries: readonly RestoreEntry[], condition?: { ifVersion: null }): LocalOp[] {
   return entries.map(({ key, value, expiresAt, tags, totals = [] }, index) => {

@@ -195,7 +195,7 @@ export class RestoreService {
           policy,
           view.get(name, key),
           entries,
-          { replace, takesDefaultTtl },
+          { replace, takesDefaultTtl, ignoresFieldOrder: imported },
           ephemeral.clock,
         );
         if (plan) addOutcome(outcomes, plan.outcome, [key]);

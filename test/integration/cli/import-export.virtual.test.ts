@@ -186,6 +186,16 @@ describe('import and export', () => {
     expect(await readFile(file, 'utf8')).toBe(text);
   });
 
+  test('a CSV export equals the records that have their fields in another order', async () => {
+    await run('set', 'mixed:1', '{"id":"1","item":"tea","n":2}');
+    await run('set', 'mixed:2', '{"n":3,"item":"pie","id":"2"}');
+    const args = [path('mixed.csv'), '--key', 'id', '--prefix', 'mixed:', '--bucket', 'default'];
+    await run('export', ...args);
+    expect(await run('import', ...args)).toMatchObject({ code: 0 });
+    await run('set', 'mixed:2', '{"n":4,"item":"pie","id":"2"}');
+    expect(await run('import', ...args)).toMatchObject({ code: 4 });
+  });
+
   test('converts an encoding, warns once, and writes nothing if the encoding is wrong', async () => {
     const file = path('encoded.tsv');
     const args = ['import', file, '--key', 'id', '--encoding', 'latin1', '--bucket', 'encoded'];
