@@ -26,6 +26,8 @@ const REQUEST_INTERVAL_MS = 500;
  * records that the other peer assumes it has.
  */
 const FULL_SYNC_MS_PER_MEMBER = 100;
+/** The period is this many times longer while new announcements explain the difference. */
+const EXPLAINED_PERIODS = 10;
 /** How long to wait for a neighbour's response before asking the next neighbour. */
 const RESPONSE_TIMEOUT_MS = 2_000;
 /**
@@ -54,6 +56,8 @@ interface LinkState {
   requestedAt: number;
   /** When a full roster was last sent. */
   fullAt: number;
+  /** Whether this peer has rejected a record of the remote peer since then. */
+  hasRejected: boolean;
   /** The version of the local member table when the last roster was sent. */
   sentVersion: number;
   /** Whether the remote peer has sent a roster since the link opened. */
@@ -111,6 +115,7 @@ export class MembershipSync {
         needsRecords: false,
         requestedAt: now - REQUEST_INTERVAL_MS,
         fullAt: -Infinity,
+        hasRejected: false,
         sentVersion: 0,
         hasRequested: false,
         hasResponded: false,
@@ -169,13 +174,22 @@ export class MembershipSync {
     this.#pendingLink = state?.link.id;
     if (!state) return;
     this.#deadline = turn.now + RESPONSE_TIMEOUT_MS;
-    const full = turn.now - state.fullAt >= FULL_SYNC_MS_PER_MEMBER * this.#members.size;
+    const full = turn.now - state.fullAt >= this.#getFullSyncMs(state);
     const records = full ? [...this.#members.all()] : this.#members.changedSince(state.sentVersion);
-    if (full) state.fullAt = turn.now;
+    if (full) {
+      state.fullAt = turn.now;
+      state.hasRejected = false;
+    }
     state.needsRecords = false;
     state.requestedAt = turn.now;
     state.sentVersion = this.#members.version;
     turn.send(state.link, { type: 'roster', full, members: records.map(toMemberVersion) });
+  }
+
+  #getFullSyncMs({ hasRejected, sentVersion }: LinkState): number {
+    const periodMs = FULL_SYNC_MS_PER_MEMBER * this.#members.size;
+    const isExplained = !hasRejected && this.#members.version > sentVersion;
+    return isExplained ? EXPLAINED_PERIODS * periodMs : periodMs;
   }
 
   /** Moves on to the next neighbour, after a response or a closed link. */
@@ -225,6 +239,7 @@ export class MembershipSync {
     for (const record of message.records) {
       recordRemoteVersion(state, record);
       if (!this.#departed.isObsolete(turn, record)) this.#members.mergeRecord(turn, link, record);
+      if (hasNewerStamps(record, this.#members.get(record.peer))) state.hasRejected = true;
     }
     const isLast = sumIntervals(message.records) <= MESSAGE_INTERVALS;
     if (isLast) this.#finishRequest(turn, link.id);

@@ -182,6 +182,25 @@ describe('rosters', () => {
     expect(queried()).toEqual(['changes ']);
   });
 
+  test.each([
+    ['no announcement explains the difference', () => [], 3],
+    ['it has rejected a record', (at: number) => [member('C', at), member('D', 1e9)], 3],
+    ['announcements keep arriving', (at: number) => [member('C', at)], 27],
+  ])('repeats the full roster if %s', (_name, listRecords, seconds) => {
+    const subject = new TestReplica({ pingTimeoutMs: 1e9 });
+    const link = subject.connect('A');
+    receiveMembers(subject, link, ...MANY);
+    let elapsed = 0;
+    do {
+      elapsed++;
+      subject.advance(1000);
+      receiveMembers(subject, link, ...listRecords(elapsed));
+      subject.clear();
+      subject.receive(link, differingDigest);
+    } while (elapsed < 60 && !subject.sent('roster', link).some(({ full }) => full));
+    expect(elapsed).toBe(seconds);
+  });
+
   test('queries one neighbour at a time, and moves on after a response, link loss or timeout', () => {
     const subject = new TestReplica({ links: 8, pingTimeoutMs: 1e9 });
     const a = subject.connect('A');
