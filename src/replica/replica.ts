@@ -28,7 +28,8 @@ import {
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts';
 import { IdempotencyTable } from './state/idempotency-table.ts';
 import { MAX_REMOVALS } from '../model/removal.ts';
-import { Overlay, type LastSeenState } from './overlay/overlay.ts';
+import type { LastSeenState } from './overlay/last-seen-state.ts';
+import { Overlay } from './overlay/overlay.ts';
 import type { Liveness } from './overlay/failure-detector.ts';
 import { RouteExchange } from './overlay/route-exchange.ts';
 import type { MemberTable } from './membership/member-table.ts';

@@ -24,6 +24,8 @@ export interface PlacementView {
   readonly catalog: ReadonlyCatalog;
   /** Increases whenever the catalog, a local copy, a member record or a signed label changes. */
   readonly version: number;
+  /** Like `version`, but ignores the announcements that change only vectors. */
+  readonly newsVersion: number;
   /**
    * Lists the buckets with the given user's name: the definitions, and the plain bucket of the local config.
    * Several results are a conflict.

@@ -135,6 +135,8 @@ export type ReplicaCounters = ReturnType<typeof createCounters>;
 export interface MemberDirectory {
   /** Increases whenever a record changes. */
   readonly version: number;
+  /** Increases whenever a record changes in more than its vectors. */
+  readonly newsVersion: number;
   get(peer: PeerId): MemberRecord | undefined;
   /** Returns all records, including those of evicted members. */
   all(): Iterable<MemberRecord>;
@@ -159,6 +161,7 @@ export interface MemberDirectory {
 
 export const NO_MEMBERS: MemberDirectory = {
   version: 0,
+  newsVersion: 0,
   get: () => undefined,
   all: () => [],
   isDown: () => false,

@@ -78,6 +78,9 @@ export class MemberTable {
   readonly #log: MembershipLog;
   readonly #hash = new SetHash();
   #version = 0;
+  #newsVersion = 0;
+  /** The result of `listActive`, until a record changes. */
+  #active: readonly MemberRecord[] | undefined;
   readonly #pool = new RowPool();
   #maxOwnNumber: Stamp = STAMP_ZERO;
 
@@ -94,8 +97,11 @@ export class MemberTable {
   /** Returns the stored record, which shares rows with the other records. */
   #putRecord(received: MemberRecord): MemberRecord {
     const record = this.#pool.add(received);
-    this.#drop(this.#records.get(record.peer));
+    const previous = this.#records.get(record.peer);
+    if (isNews(previous, record)) this.#newsVersion++;
+    this.#drop(previous);
     this.#records.set(record.peer, record);
+    this.#active = undefined;
     if (isOutdated(record) && !isEvicted(record)) this.#outdated.add(record);
     if (isDown(record) && !isEvicted(record)) this.#down.add(record);
     this.#version++;
@@ -109,6 +115,7 @@ export class MemberTable {
   #drop(record: MemberRecord | undefined): void {
     if (!record) return;
     this.#records.delete(record.peer);
+    this.#active = undefined;
     this.#outdated.delete(record);
     this.#down.delete(record);
     this.#hash.remove(readHash128(hashMemberVersion(record)));
@@ -118,6 +125,11 @@ export class MemberTable {
   /** Increases whenever a record changes. */
   get version(): number {
     return this.#version;
+  }
+
+  /** Increases whenever a record changes in more than its vectors. */
+  get newsVersion(): number {
+    return this.#newsVersion;
   }
 
   /** Returns the records that have changed since the given table version, and possibly a few more. */
@@ -165,8 +177,9 @@ export class MemberTable {
   }
 
   /** Lists the members that are not evicted. */
-  listActive(): MemberRecord[] {
-    return [...this.#records.values()].filter((record) => !isEvicted(record));
+  listActive(): readonly MemberRecord[] {
+    this.#active ??= [...this.#records.values()].filter((record) => !isEvicted(record));
+    return this.#active;
   }
 
   /** Lists the active members that have announced an earlier protocol. */
@@ -316,8 +329,9 @@ export class MemberTable {
       this.#log.refused(turn, link, next, 'does not fit into the member table');
       return;
     }
+    const newsVersion = this.#newsVersion;
     this.#replace(turn, previous, next);
-    if (isNews(previous, next)) this.#observer.learnedNews(turn, next.peer);
+    if (this.#newsVersion > newsVersion) this.#observer.learnedNews(turn, next.peer);
     if (!isDown(next)) return;
     if (next.peer === this.#core.self.peer) this.#observer.contradicted(turn);
     else if (previous && !isDown(previous)) turn.emit({ kind: 'memberDown', peer: next.peer });
@@ -374,6 +388,7 @@ export class MemberTable {
   #remove(turn: Turn, record: MemberRecord): void {
     this.#drop(record);
     this.#version++;
+    this.#newsVersion++;
     turn.removeMember(record.peer);
   }
 }

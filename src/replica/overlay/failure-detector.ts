@@ -145,14 +145,19 @@ export class FailureDetector implements Liveness {
   }
 
   isDown(peer: PeerId): boolean {
-    // A connected peer is up, regardless of its member record. It may have just reconnected and not announced
-    // itself yet.
-    if (findLink(this.#core, peer)) return false;
     const { members } = this.#core;
     const down = this.#suspected.get(peer)?.down;
     // A new announcement has another number, and so ends the local verdict.
     const isDownLocally = down !== undefined && down.number === members.get(peer)?.number;
-    return isDownLocally || members.isDown(peer);
+    if (!isDownLocally && !members.isDown(peer)) return false;
+    // A connected peer is up, regardless of its member record. It may have just reconnected and not announced
+    // itself yet.
+    return !findLink(this.#core, peer);
+  }
+
+  /** Whether this peer has a suspicion or a verdict of its own. Any message or timer may change those. */
+  get hasSuspicions(): boolean {
+    return this.#suspected.size > 0;
   }
 
   #isHeard({ peer, since }: Suspicion): boolean {

@@ -2,7 +2,7 @@ import { LogThrottle } from '../../model/base/log-throttle.ts';
 import type { PinnedPeer } from '../../protocol/address-book.ts';
 import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.ts';
-import { type LinkId, type PeerId, type BucketName } from '../../model/base/ids.ts';
+import type { LinkId, PeerId } from '../../model/base/ids.ts';
 import { isCanonicalUrl } from '../../model/base/address-checks.ts';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.ts';
 import { hasCarriedCall, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.ts';
@@ -34,8 +34,7 @@ import { PartialView } from './partial-view.ts';
 import type { Turn } from '../core/turn.ts';
 import { addPeer, removePeer } from './add-and-remove.ts';
 import { UnlinkedProbes } from './unlinked-probes.ts';
-import type { VersionVector } from '../../model/vector/version-vector.ts';
-import { isPresumedInSync } from '../sync/remote-vectors.ts';
+import { captureLastSeenState, type LastSeenState } from './last-seen-state.ts';
 
 /** The time limit for the handshake of a new link. */
 const HELLO_TIMEOUT_MS = 5_000;
@@ -96,6 +95,10 @@ export class Overlay implements Component {
    * handlers clear the cache.
    */
   #wakeAt: number | undefined;
+  /** Counts the handled events and the walks over the address book, because both may change an address. */
+  #changes = 0;
+  /** The `stateKey` after the last walk over the address book, and when the next walk is due in any case. */
+  #walked: { readonly key: string | undefined; readonly dueAt: number } | undefined;
 
   constructor(core: ReplicaCore, progress: ProgressExchange) {
     const heartbeat = new Heartbeat(core, {
@@ -180,6 +183,7 @@ export class Overlay implements Component {
     for (const [kind, handle] of Object.entries(table)) {
       wrapped[kind] = (...args) => {
         this.#wakeAt = undefined;
+        this.#changes++;
         return (handle as AnyHandler)(...args);
       };
     }
@@ -495,12 +499,41 @@ export class Overlay implements Component {
     return Math.min(this.#wakeAt ?? 0, ringLinksAt);
   }
 
+  /**
+   * Stays the same as long as the addresses, the links and the states of all peers do. An idle peer therefore need
+   * not visit every member. It is `undefined` during a suspicion, and in a full mesh, whose states also depend on
+   * the reports of the neighbours.
+   */
+  get stateKey(): string | undefined {
+    const core = this.#core;
+    if (!core.isPartialView || this.failureDetector.hasSuspicions) return undefined;
+    // Other components close links too, and the transport reports that later.
+    return `${this.#changes} ${core.members.newsVersion} ${activeLinks(core).length}`;
+  }
+
+  /** Closes and dials links until the view has its size. Returns the next wake time. */
+  #adjustView(turn: Turn): number {
+    const { now } = turn;
+    const trim = (): number => this.views.trim(now, (link) => this.#evictLink(turn, link));
+    const walked = this.#walked;
+    const isUnchanged = walked?.key !== undefined && walked.key === this.stateKey;
+    if (isUnchanged && now < walked.dueAt) return Math.min(trim(), walked.dueAt);
+    const settledAt = this.views.update(now);
+    const trimAt = trim();
+    const dueAt = Math.min(settledAt, this.#dialer.wake(turn));
+    this.#changes++;
+    this.#walked = { key: this.stateKey, dueAt };
+    return Math.min(trimAt, dueAt);
+  }
+
   /** Performs the work that is due, and returns the next wake time. */
   #evaluate(turn: Turn): number {
-    this.#ringLinks.wake(turn.now);
+    if (turn.now >= this.#ringLinks.nextWakeAt()) {
+      this.#ringLinks.update(turn.now);
+      this.#changes++;
+    }
     let next = Math.min(
-      this.views.wake(turn.now, (link) => this.#evictLink(turn, link)),
-      this.#dialer.wake(turn),
+      this.#adjustView(turn),
       this.#discovery.wake(turn),
       this.#shuffles.wake(turn),
       this.heartbeat.wake(turn),
@@ -532,41 +565,4 @@ const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? g
 function pinLinks({ addresses, self }: ReplicaCore, group: string, peers: readonly PinnedPeer[]): void {
   const others = peers.filter(({ peer }) => peer !== self.peer);
   addresses.pin(group, others);
-}
-
-/**
- * The sync state of a peer at the time its last link closed. This can be much more recent than the peer's
- * latest announcement.
- */
-export interface LastSeenState {
-  /** Local wall-clock time, in milliseconds since 1970. */
-  readonly at: number;
-  /** For how long the remote peer had not responded at that time, in milliseconds, if that is known. */
-  readonly silentMs: number | undefined;
-  /** The remote peer's version vectors, for the buckets that were compared. */
-  readonly vectors: ReadonlyMap<BucketName, VersionVector>;
-  /**
-   * The number of writes that this peer made or received after the remote peer's last response. The remote
-   * peer may not have received them.
-   */
-  readonly unconfirmed: number;
-}
-
-/**
- * Captures the sync state of a closed link. The result reuses the link's version vectors instead of copying
- * them.
- */
-function captureLastSeenState(
-  core: ReplicaCore,
-  turn: Turn,
-  link: Link,
-  isSuspect: boolean,
-): Omit<LastSeenState, 'unconfirmed'> {
-  const { vectors } = link;
-  for (const bucket of core.buckets.values()) {
-    if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
-  }
-  const awakeSilentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
-  const silentMs = core.pauses.canDate(link.heardAt) ? awakeSilentMs : undefined;
-  return { at: turn.wall, silentMs, vectors };
 }

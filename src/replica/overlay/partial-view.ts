@@ -103,7 +103,7 @@ export class PartialView {
    * to a partial view.
    * @returns the time at which the next new inbound link becomes old enough to count
    */
-  #update(now: number): number {
+  update(now: number): number {
     const links = activeLinks(this.#core).filter(({ hello }) => !hello?.temporary);
     const isNewInbound = ({ direction, openedAt }: Link): boolean =>
       direction === 'in' && now - openedAt <= NEW_LINK_MS;
@@ -180,16 +180,15 @@ export class PartialView {
    * In a partial view, closes random surplus links one at a time.
    * @returns the next wake time
    */
-  wake(now: number, closeLink: (link: Link) => void): number {
-    const settledAt = this.#update(now);
-    if (!this.#core.isPartialView) return settledAt;
+  trim(now: number, closeLink: (link: Link) => void): number {
+    if (!this.#core.isPartialView) return Infinity;
     const surplus = this.#evictionPolicy.pickSurplus(activeLinks(this.#core), now);
-    if (!surplus) return settledAt;
+    if (!surplus) return Infinity;
     if (now >= this.#trimAt) {
       this.#trimAt = now + this.#core.random.jitter(TRIM_MS);
       closeLink(surplus);
     }
-    return Math.min(this.#trimAt, settledAt);
+    return this.#trimAt;
   }
 }
 

@@ -7,7 +7,7 @@ import { type ReplicaCore, ZONE_PINS } from '../core/replica-core.ts';
 const HOLDER_OFFSETS = [1, 2, 8, 32];
 /** A zone needs fewer links, because the partial view adds random ones. */
 const ZONE_OFFSETS = [1, 3];
-/** The minimum interval between two updates, because every announcement changes the placement's version. */
+/** The minimum interval between two updates, because members often join or fail together. */
 const UPDATE_MS = 500;
 /** Replaces the placement's version while no links need to be pinned. */
 const INACTIVE = -1;
@@ -30,15 +30,14 @@ export class RingLinks {
 
   get #currentVersion(): number {
     const { isPartialView, placement } = this.#core;
-    return isPartialView ? placement.version : INACTIVE;
+    return isPartialView ? placement.newsVersion : INACTIVE;
   }
 
   nextWakeAt(): number {
     return this.#version === this.#currentVersion ? Infinity : this.#dueAt;
   }
 
-  wake(now: number): void {
-    if (now < this.nextWakeAt()) return;
+  update(now: number): void {
     const core = this.#core;
     this.#version = this.#currentVersion;
     this.#dueAt = now + UPDATE_MS;

@@ -32,10 +32,17 @@ export class PlacementState implements PlacementView {
   }
 
   get version(): number {
-    const { members, options } = this.#getCore();
-    const trustVersion = options.trustStore?.version ?? 0;
+    return this.#addVersions(this.#getCore().members.version);
+  }
+
+  get newsVersion(): number {
+    return this.#addVersions(this.#getCore().members.newsVersion);
+  }
+
+  #addVersions(membersVersion: number): number {
+    const trustVersion = this.#getCore().options.trustStore?.version ?? 0;
     // Each counter only grows, so the sum changes whenever one of them does.
-    return this.catalog.version + this.copyChanges + members.version + trustVersion;
+    return this.catalog.version + this.copyChanges + membersVersion + trustVersion;
   }
 
   findBuckets(name: string): readonly BucketRef[] {
@@ -152,7 +159,7 @@ export class PlacementState implements PlacementView {
   #indexAnnounced(): ReadonlyMap<BucketName, readonly AnnouncedCopy[]> {
     const { members, self } = this.#getCore();
     // Changes of the local copies do not affect the index, so they are left out of its version.
-    const version = this.version - this.copyChanges;
+    const version = this.newsVersion - this.copyChanges;
     if (this.#announced.version === version) return this.#announced.index;
     const index = new Map<BucketName, AnnouncedCopy[]>();
     for (const record of [...members.listActive()].sort(compareByPeer)) {

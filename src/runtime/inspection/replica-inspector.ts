@@ -73,6 +73,10 @@ export class ReplicaInspector {
   readonly #supervisor: Pick<ReplicaSupervisor, 'incarnation' | 'disk'>;
   readonly #wallClock: () => number;
   readonly #catchUp = new CatchUpTracker();
+  readonly #peerStates = new WeakMap<
+    Replica,
+    { readonly key: string | undefined; readonly rows: PeerInfo[] }
+  >();
 
   /** @param wallClock milliseconds since 1970 */
   constructor(supervisor: Pick<ReplicaSupervisor, 'incarnation' | 'disk'>, wallClock: () => number) {
@@ -242,10 +246,12 @@ export class ReplicaInspector {
     const { core, members } = this.#replica;
     if (id === core.self.peer) return { id, name: core.options.name };
     const link = activeLinks(core).find(({ hello }) => hello?.peer === id);
-    // Every topic message takes this path, so it must not search the address book for a neighbour.
+    // Every topic message takes this path, so it must not search the address book for a neighbour or a member.
     if (link?.hello) return { id, name: link.hello.name };
+    const member = members.get(id);
+    if (member) return { id, name: member.name };
     const address = [...core.addresses.active()].find(({ record }) => record.id === id);
-    return { id, name: members.get(id)?.name ?? address?.record.name ?? null };
+    return { id, name: address?.record.name ?? null };
   }
 
   /** Several peers may have held a writer id. The returned function finds the holder at a timestamp. */
@@ -387,9 +393,19 @@ export class ReplicaInspector {
 
   /** Lists the peers that are suspected or down. It is cheaper than filtering the result of `peers`. */
   silentPeers(): PeerInfo[] {
-    const { core } = this.#replica;
-    const rows = addRefusedPeers(this.#replica, listPeers(core, this.#links, this.#replica));
+    const rows = addRefusedPeers(this.#replica, this.#listPeerStates());
     return sortByUrl(rows.filter(({ state }) => state === 'down' || state === 'suspect'));
+  }
+
+  /** Each metrics sample needs the states. The round-trip times in the rows may be outdated. */
+  #listPeerStates(): PeerInfo[] {
+    const { replica, failure } = this.#supervisor.incarnation;
+    const key = failure ? undefined : replica.overlay.stateKey;
+    const cached = this.#peerStates.get(replica);
+    if (key !== undefined && cached?.key === key) return cached.rows;
+    const rows = listPeers(replica.core, this.#links, replica);
+    this.#peerStates.set(replica, { key, rows });
+    return rows;
   }
 
   /** Like `peers`, and also lists the members without a known address. */
