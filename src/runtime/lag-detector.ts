@@ -10,6 +10,9 @@ const RUN_INTERVAL_MS = 400;
 const LAG_MS = 200;
 /** A longer delay is also a stall. After a gap of the loop, a whole second has then passed. */
 const STALL_MS = 600;
+/** A process keeps pausing if its loop has this many gaps within the window. */
+const REPEATED_PAUSES = 5;
+export const PAUSE_WINDOW_MS = 10_000;
 
 /** The last times at which the peer was late, as values of `performance.now()`. */
 export interface LagTimes {
@@ -17,9 +20,16 @@ export interface LagTimes {
   readonly stalledAt: number;
   /** The last stall that was long enough for the neighbours to close their links. */
   readonly timedOutAt: number;
+  /** The last of several pauses in quick succession. */
+  readonly keptPausingAt: number;
 }
 
-export const NO_LAG: LagTimes = { laggedAt: -Infinity, stalledAt: -Infinity, timedOutAt: -Infinity };
+export const NO_LAG: LagTimes = {
+  laggedAt: -Infinity,
+  stalledAt: -Infinity,
+  timedOutAt: -Infinity,
+  keptPausingAt: -Infinity,
+};
 
 export class LagDetector {
   readonly #linkTimeoutMs: number;
@@ -27,6 +37,8 @@ export class LagDetector {
   #dueAt = Infinity;
   /** Since when the inbox has had received messages without a break. */
   #backlogSince = Infinity;
+  /** The ends of the latest pauses, oldest first. */
+  #pauses: number[] = [];
 
   /** @param linkTimeoutMs the shortest silence after which a neighbour may close its link */
   constructor(linkTimeoutMs: number) {
@@ -47,13 +59,14 @@ export class LagDetector {
   read(now: number): LagTimes {
     const delayMs = now - Math.min(this.#dueAt, this.#backlogSince);
     if (delayMs <= LAG_MS) return this.#times;
-    const { stalledAt, timedOutAt } = this.#times;
+    const { stalledAt, timedOutAt, keptPausingAt } = this.#times;
     const hasStalled = delayMs > STALL_MS;
     const hasTimedOut = hasStalled && delayMs + RUN_INTERVAL_MS > this.#linkTimeoutMs;
     return {
       laggedAt: now,
       stalledAt: hasStalled ? now : stalledAt,
       timedOutAt: hasTimedOut ? now : timedOutAt,
+      keptPausingAt,
     };
   }
 
@@ -67,8 +80,15 @@ export class LagDetector {
    */
   update(now: number, hasLinks: boolean, hasBacklog: boolean): boolean {
     this.#times = this.read(now);
+    if (now - this.#dueAt > LAG_MS) this.#recordPause(now);
     this.#dueAt = hasLinks ? now + RUN_INTERVAL_MS : Infinity;
     if (!hasBacklog) this.#backlogSince = Infinity;
     return this.#times.stalledAt === now;
+  }
+
+  #recordPause(now: number): void {
+    const recent = this.#pauses.filter((at) => now - at < PAUSE_WINDOW_MS);
+    this.#pauses = [...recent, now];
+    if (this.#pauses.length >= REPEATED_PAUSES) this.#times = { ...this.#times, keptPausingAt: now };
   }
 }

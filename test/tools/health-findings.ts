@@ -6,7 +6,7 @@ export const DEPENDS_ON_LOAD = ['DISK_SLOW', 'EVENT_LOOP_BLOCKED', 'LINK_SLOW', 
 
 /** Runs the health checks without the measurements that cause the codes in `DEPENDS_ON_LOAD`. */
 export function checkHealthIgnoringLoad(clusterStatus: ClusterStatus): ReturnType<typeof runHealthChecks> {
-  const omitted = ['flushMs', 'eventLoop', 'slowRttMs'];
+  const omitted = ['flushMs', 'eventLoop', 'keepsPausing', 'slowRttMs'];
   const text = JSON.stringify(clusterStatus, (key, value: unknown) =>
     omitted.includes(key) ? undefined : value,
   );

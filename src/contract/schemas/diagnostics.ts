@@ -126,6 +126,8 @@ const peerSummary = z.object({
   eventLoop: z.object({ blockedMs: number, longestMs: number, isBlocked: z.boolean() }).exactOptional(),
   /** Set if reads have waited in the last 10 seconds, because the peer had stalled. */
   isLagging: z.literal(true).exactOptional(),
+  /** Set if the process has recently paused five times within 10 seconds, each time for over 200 ms. */
+  keepsPausing: z.literal(true).exactOptional(),
   /** The median duration of the store's latest flushes; absent if it has hardly flushed in 15 seconds. */
   flushMs: number.exactOptional(),
   /**
@@ -248,8 +250,15 @@ const propagation = writeId.extend({
   key: text.nullable(),
   /** The id of the peer that made the write; `null` if that peer no longer has a record of it. */
   by: text.nullable(),
-  /** How many peers have the write. */
+  /** In milliseconds since 1970 on the writer's clock. Absent if `by` is `null`. */
+  writtenAt: number.exactOptional(),
+  /** How many peers have the write, or one that supersedes it. */
   replicas: count,
+  /**
+   * The ids of those among them that have no record of its arrival; absent if there are none. A peer records no
+   * write that is superseded when it arrives, and loses its records in a restart.
+   */
+  unrecordedAt: z.array(text).exactOptional(),
   /** How many milliseconds the write took to reach all the peers counted in `replicas`; `null` if unknown. */
   ms: number.nullable(),
 });

@@ -166,7 +166,8 @@ export function getPeerCondition(
   const refused = status.links.filter((link) => link.refused);
   const isMostlyRefused = refused.length > status.links.length / 2;
   const differs = isMostlyRefused || findDivergedBucket(peer, clusterStatus) !== undefined;
-  return differs ? { state: 'fault', note: 'a bucket differs' } : { state: 'sync' };
+  if (differs) return { state: 'fault', note: 'a bucket differs' };
+  return status.keepsPausing ? { state: 'behind', note: 'keeps pausing' } : { state: 'sync' };
 }
 
 /** The state of a leader bucket, combined from the reports of all peers. */

@@ -48,15 +48,21 @@ function checkEventLoop({ name, status: { eventLoop } }: RespondingPeer): SpeedP
   ];
 }
 
-function checkStall({ name, status: { isLagging, eventLoop } }: RespondingPeer): SpeedProblem[] {
+function checkStall({
+  name,
+  status: { isLagging, keepsPausing, eventLoop },
+}: RespondingPeer): SpeedProblem[] {
   // A blocked event loop is the more precise finding.
-  if (!isLagging || eventLoop?.isBlocked) return [];
+  if (eventLoop?.isBlocked) return [];
+  if (!isLagging && !keepsPausing) return [];
   return [
     {
       code: 'PEER_STALLED',
       peer: name,
-      sentence: `${name} has stalled`,
-      detail: 'Its process was paused, blocked or overloaded, so its reads have waited for it to catch up.',
+      sentence: keepsPausing ? `${name} keeps pausing` : `${name} has stalled`,
+      detail: keepsPausing
+        ? 'Its process stops again and again, so its calls and the writes of nearby peers are slow.'
+        : 'Its process was paused, blocked or overloaded, so its reads have waited for it to catch up.',
       hint: 'check its CPU quota and its load, and look for synchronous work with `node --cpu-prof`',
     },
   ];

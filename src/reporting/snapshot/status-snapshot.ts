@@ -59,7 +59,10 @@ export interface StatusSnapshot {
   readonly links: PeerSummary['links'];
   readonly replica: { readonly writerId: WriterId } & Pick<NodeSummary, 'trustHash'> &
     Pick<PeerSummary, 'protocol' | 'memory' | 'replacedMembers'>;
-  readonly speed: Pick<PeerSummary, 'eventLoop' | 'isLagging' | 'flushMs' | 'throttled' | 'lateHolders'>;
+  readonly speed: Pick<
+    PeerSummary,
+    'eventLoop' | 'isLagging' | 'keepsPausing' | 'flushMs' | 'throttled' | 'lateHolders'
+  >;
   readonly load: Pick<MetricsSample, 'links' | 'behind' | 'flushMs' | 'memoryBytes'>;
   readonly tables: readonly TableUsage[];
   readonly limitWarnings: NonNullable<Status['limitWarnings']>;

@@ -24,6 +24,9 @@ export class TraceBuilder {
    */
   isComplete = false;
   #key: string | undefined;
+  #writtenAt: number | undefined;
+  /** Until a query has asked about the write, no peer has reported its arrival. */
+  #wasEverRequested = false;
   /**
    * When and how the write arrived at each peer that has it, with times converted to the local clock. The
    * value is `null` if the peer has the write but reported no arrival.
@@ -53,6 +56,7 @@ export class TraceBuilder {
       else hasReachedAll = false;
     }
     const wasRequested = index !== NOT_REQUESTED;
+    this.#wasEverRequested ||= wasRequested;
     this.isComplete = wasRequested && hasReachedAll;
   }
 
@@ -63,6 +67,7 @@ export class TraceBuilder {
   addArrival({ id, clockOffsetMs }: PeerResponse, observation: WriteArrival | null): void {
     this.#key ??= observation?.key;
     if (this.#observations.get(id)) return;
+    if (observation && !observation.from) this.#writtenAt = observation.at;
     const inLocalTime = observation ? { ...observation, at: observation.at - clockOffsetMs } : null;
     this.#observations.set(id, inLocalTime);
   }
@@ -78,11 +83,14 @@ export class TraceBuilder {
 
   #summarize(arrivals: readonly TracedArrival[]): Propagation {
     const [by = null] = this.#findWriter() ?? [];
+    const unrecordedAt = arrivals.filter(({ via }) => via === null).map(({ peer }) => peer);
     return {
       ...this.name,
       key: this.#key ?? null,
       by,
+      ...(this.#writtenAt !== undefined && { writtenAt: this.#writtenAt }),
       replicas: arrivals.length,
+      ...(this.#wasEverRequested && unrecordedAt.length > 0 && { unrecordedAt }),
       ms: arrivals.at(-1)?.ms ?? null,
     };
   }

@@ -18,6 +18,7 @@ import type { Engine } from '../../runtime/engine.ts';
 import type { Keyring } from '../../security/keyring.ts';
 import type { ThrottledCallers } from '../auth/throttled-callers.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
+import { PAUSE_WINDOW_MS } from '../../runtime/lag-detector.ts';
 import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.ts';
 import type { Decider } from '../decider/decider.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
@@ -259,10 +260,12 @@ function readSpeed({ engine, security, lagGuard, eventLoop }: SnapshotSources): 
   const blocks = eventLoop.read();
   const throttled = security?.throttled.list() ?? [];
   const lateHolders = engine.inspector.listLateHolders().slice(0, MAX_LISTED_PEERS);
+  const keepsPausing = performance.now() - engine.lag.keptPausingAt < PAUSE_WINDOW_MS;
   return {
     ...(lateHolders.length > 0 && { lateHolders }),
     ...(blocks && { eventLoop: blocks }),
     ...(lagGuard.hasDelayedReads && { isLagging: true }),
+    ...(keepsPausing && { keepsPausing }),
     ...(flushMs !== undefined && { flushMs }),
     ...(throttled.length > 0 && { throttled }),
   };

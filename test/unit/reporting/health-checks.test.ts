@@ -335,6 +335,12 @@ test.each<[string, Change, string]>([
     'The event loop of peer3 is blocked, for up to 400 ms at a time',
   ],
   ['a loop that has recovered since the last ping', combine(blockedLoop(false), slowLinks), NOT_SLOW],
+  ['repeated pauses', atPeer3({ keepsPausing: true, isLagging: true }), 'peer3 keeps pausing'],
+  [
+    'pauses that synchronous work explains',
+    combine(blockedLoop(true), atPeer3({ keepsPausing: true })),
+    'The event loop of peer3 is blocked, for up to 400 ms at a time',
+  ],
   ['a slow disk', atPeer3({ flushMs: 300 }), 'The disk of peer3 is slow'],
   ['slow links', slowLinks, 'peer3 has slow links to peer1 and peer2'],
   ['a distant zone', combine(slowLinks, changePeers([3], { zone: 'far' })), NOT_SLOW],

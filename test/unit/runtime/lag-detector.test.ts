@@ -32,3 +32,18 @@ test('a peer without links needs no timer, and cannot lag', () => {
   expect(detector.dueAt).toBe(Infinity);
   expect(detector.read(60_000)).toEqual(NO_LAG);
 });
+
+test.each([
+  [300, true],
+  [5_000, false],
+])('pauses of 600 ms after every %i ms of work count as repeated: %s', (workMs, isRepeated) => {
+  const detector = new LagDetector(10_000);
+  let now = 0;
+  for (let pauses = 0; pauses < 10; pauses++) {
+    for (const end = now + workMs; now < end; now += 100) detector.update(now, true, false);
+    now += 600;
+  }
+  const { stalledAt, keptPausingAt } = detector.read(now);
+  expect(stalledAt).toBe(-Infinity);
+  expect(keptPausingAt > 0).toBe(isRepeated);
+});

@@ -130,6 +130,18 @@ describe('TraceBuilder', () => {
     expect(builder.propagation).toMatchObject({ replicas: 1, by: toId('a'), ms: 7 });
   });
 
+  test('names the peers that have a write without a record of its arrival, once it has asked them', () => {
+    const builder = new TraceBuilder(write(1));
+    const responses = [
+      respond('a', 1, { clock: 60_010, arrivals: [{ at: 60_100 }] }),
+      respond('b', 1, { arrivals: [null] }),
+    ];
+    builder.update(responses, -1);
+    expect(builder.propagation).not.toHaveProperty('unrecordedAt');
+    builder.update(responses, 0);
+    expect(builder.propagation).toMatchObject({ writtenAt: 60_100, unrecordedAt: [toId('b')] });
+  });
+
   test('terminates when two peers report each other as the sender', () => {
     const trace = traced(
       respond('a', 1, { arrivals: [pushedBy('b', 1)] }),
