@@ -148,6 +148,8 @@ const replacedWrite = explainedWrite.extend({
   bytes: count,
   /** Milliseconds since 1970. */
   replacedAt: z.number(),
+  /** The delete that replaced the write, also after garbage collection has removed it from `writes`. */
+  deletedBy: explainedWrite.exactOptional(),
 });
 /**
  * A write that was replaced by a later write at this peer.

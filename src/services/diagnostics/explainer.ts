@@ -109,7 +109,7 @@ export class Explainer {
   }
 
   #explainReplaced(bucket: BucketState, replacedEntry: ReplacedEntry): ReplacedWrite {
-    const { preview, bytes, replacedAt, arrival } = replacedEntry;
+    const { preview, bytes, replacedAt, arrival, deletedBy } = replacedEntry;
     // A truncated preview cannot be decoded.
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
     const shown = isWhole ? decodeWriteValue(bucket.policy, { value: preview }) : preview;
@@ -117,6 +117,13 @@ export class Explainer {
       preview: shown === undefined ? '' : shown,
       bytes,
       replacedAt,
+      ...(deletedBy && {
+        deletedBy: this.#explainWrite(
+          bucket,
+          deletedBy,
+          this.#provenance.findArrival(bucket.name, deletedBy),
+        ),
+      }),
       ...this.#explainWrite(bucket, replacedEntry, arrival),
     };
   }

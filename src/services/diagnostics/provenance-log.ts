@@ -7,7 +7,7 @@ import type { BucketName, WriterId } from '../../model/base/ids.ts';
 import { type Cell, isPermanent, without } from '../../model/cell.ts';
 import type { Dot } from '../../model/vector/dot.ts';
 import type { Entry } from '../../model/entry.ts';
-import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-checksum.ts';
 import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
 import { hasValue } from '../../model/ttl.ts';
 import type { Stamp } from '../../model/timestamp.ts';
@@ -53,6 +53,8 @@ interface Run extends Arrival {
   last: number;
 }
 
+type StampedDot = Pick<Entry, 'writerId' | 'seq' | 'stamp'>;
+
 /** A write that was once the current write of its key on this peer, and has since been replaced. */
 export interface ReplacedEntry extends Dot {
   readonly stamp: Stamp;
@@ -69,16 +71,19 @@ export interface ReplacedEntry extends Dot {
   readonly arrival: Arrival | undefined;
   /** Milliseconds since 1970. */
   readonly replacedAt: number;
+  /** The delete that replaced the write. The store forgets it as soon as all peers have it. */
+  readonly deletedBy: StampedDot | undefined;
 }
 
 interface StoredEntry {
-  readonly entry: Pick<Entry, 'writerId' | 'seq' | 'stamp'>;
+  readonly entry: StampedDot;
   /**
    * The preview of the value. It is normally built on first use. It is built immediately if the entry refers
    * to a large frame, so that the frame can be freed.
    */
   value: Preview | undefined;
   readonly at: number;
+  readonly deletedBy?: StampedDot | undefined;
 }
 
 type Preview = Pick<ReplacedEntry, 'preview' | 'bytes'>;
@@ -120,7 +125,9 @@ export class ProvenanceLog {
     if (before.length === 0) return;
     const superseded = without(before, cell).slice(-MAX_REPLACED).reverse();
     if (superseded.length === 0 || !this.#mayRecord(bucket, at)) return;
-    this.#addReplaced(bucket, copyString(entry.key), superseded, isOverwrite, at);
+    const { writerId, seq, stamp } = entry;
+    const deletedBy = hasValue(entry) ? undefined : { writerId, seq, stamp };
+    this.#addReplaced(bucket, copyString(entry.key), superseded, isOverwrite, at, deletedBy);
   }
 
   /** The same as `add`, for each write of a frame. */
@@ -139,14 +146,27 @@ export class ProvenanceLog {
       if (replaced.length === 0) continue;
       // The rate limiter does not refill within one frame.
       mayRecord &&= this.#mayRecord(bucket, at);
-      if (mayRecord) this.#addReplaced(bucket, key, replaced, isOverwrite, at);
+      if (!mayRecord) continue;
+      const deletedBy = isTombstoneChecksum(check)
+        ? { writerId: frame.writerId, seq: frame.seq(i), stamp: frame.stamp(i) }
+        : undefined;
+      this.#addReplaced(bucket, key, replaced, isOverwrite, at, deletedBy);
     }
   }
 
   /** @param superseded newest first */
-  #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
+  #addReplaced(
+    bucket: BucketName,
+    key: string,
+    superseded: Cell,
+    isOverwrite: boolean,
+    at: number,
+    deletedBy: StampedDot | undefined,
+  ): void {
     const byKey = this.#replaced.getOrInsertComputed(bucket, () => new QuickLRU({ maxSize: MIN_KEYS }));
-    const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
+    const replaced = superseded.map((old) =>
+      isOverwrite ? retainValue(old, key, at) : omitValue(old, at, deletedBy),
+    );
     const earlier = byKey.get(key);
     const newest = earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced;
     byKey.set(key, newest);
@@ -222,11 +242,11 @@ export class ProvenanceLog {
   listReplaced(bucket: string, key: string): readonly ReplacedEntry[] {
     const entries = this.#replaced.get(bucket)?.get(key) ?? [];
     return entries.map((stored) => {
-      const { entry, at } = stored;
+      const { entry, at, deletedBy } = stored;
       stored.value ??= buildPreview(entry as Entry);
       const { writerId, seq, stamp } = entry;
       const arrival = this.findArrival(bucket, entry);
-      return { writerId, seq, stamp, ...stored.value, arrival, replacedAt: at };
+      return { writerId, seq, stamp, ...stored.value, arrival, replacedAt: at, deletedBy };
     });
   }
 }
@@ -248,9 +268,9 @@ function retainValue(old: Entry, key: string, at: number): StoredEntry {
   return { entry: { writerId, seq, stamp }, value: buildPreview(old), at };
 }
 
-function omitValue(old: Entry, at: number): StoredEntry {
+function omitValue(old: Entry, at: number, deletedBy: StampedDot | undefined): StoredEntry {
   const { writerId, seq, stamp } = old;
-  return { entry: { writerId, seq, stamp }, value: hasValue(old) ? ERASED : TOMBSTONE, at };
+  return { entry: { writerId, seq, stamp }, value: hasValue(old) ? ERASED : TOMBSTONE, at, deletedBy };
 }
 
 function buildPreview(entry: Entry): Preview {

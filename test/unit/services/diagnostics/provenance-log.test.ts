@@ -65,6 +65,17 @@ describe('ProvenanceLog', () => {
     expect(log.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 2, arrival: { at: 2000 } }, { seq: 1 }]);
   });
 
+  test('remembers the delete that replaced a write, because its tombstone is soon collected', () => {
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
+    log.add(change(write(1)), 1000);
+    log.add(change(write(2)), 2000);
+    log.add(change(write(3, null)), 3000);
+    const [deleted, overwritten] = log.listReplaced(BUCKET, 'k');
+    expect(deleted?.deletedBy).toEqual({ writerId: WRITER_ID, seq: 3, stamp: createStamp(3) });
+    expect(overwritten?.deletedBy).toBeUndefined();
+  });
+
   test('lists siblings that predate the log only if they were replaced', () => {
     const log = new ProvenanceLog();
     const change = createUpdateBuilder();
