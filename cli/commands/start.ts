@@ -71,7 +71,7 @@ export const command: CommandModule = {
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
     // `Peer.open` validates the answer.
     const ifCopied = (getTextOption(context, 'ifCopied') as CopyAnswer | undefined) ?? config.ifCopied;
-    const commandLine = isSecure(config) ? await describeCommandLine(cliSession, config) : undefined;
+    const commandLine = await describeCommandLine(cliSession, config);
     // One file can serve several peers that get their names from the environment.
     const configFile = process.env['RUMEUR_NAME'] ? undefined : findConfigFile(cliSession);
     const options = { restoreFrom: source === '' ? undefined : source, generation, commandLine, configFile };
@@ -119,6 +119,7 @@ async function blameOtherPeer(error: unknown, { name, host, port }: Config): Pro
 }
 
 async function describeCommandLine({ configArgument }: CliSession, config: Config): Promise<CommandLine> {
+  if (!isSecure(config)) return { program: PROGRAM_NAME, loginCommand: undefined };
   const { findLoginCommand } = await import('../security/find-login-command.ts');
   return { program: PROGRAM_NAME, loginCommand: await findLoginCommand(configArgument, config) };
 }

@@ -173,7 +173,7 @@ export class PeerNode {
       report,
       tables,
       httpAuth: security?.httpAuth,
-      loginCommand: commandLine?.loginCommand,
+      ...commandLine,
       demoPeerUrls: faultInjector?.urls,
       diskSpace: () => measureDiskSpace(config),
     });

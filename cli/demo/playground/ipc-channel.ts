@@ -10,7 +10,12 @@ export const START_TIMEOUT_MS = 60_000;
 
 /** Calls from the controller to a playground peer. */
 export interface PeerCalls {
-  open(options: { config: ConfigInput; urls: readonly string[]; delays: LinkDelays }): Promise<void>;
+  open(options: {
+    config: ConfigInput;
+    urls: readonly string[];
+    delays: LinkDelays;
+    program: string;
+  }): Promise<void>;
   setDelays(delays: LinkDelays): void;
   /** Makes the peer kill itself when it has prepared a transaction and has not yet sent the decision. */
   killInCommit(nothing: null): void;

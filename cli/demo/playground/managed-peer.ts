@@ -3,6 +3,7 @@ import type { DemoPeer } from '../../../src/contract/schemas/diagnostics.ts';
 import { toRumeurError } from '../../../src/model/base/errors.ts';
 import type { TracedWrite } from '../../../src/protocol/messages.ts';
 import { printDiagnostic } from '../../output.ts';
+import { PROGRAM_NAME } from '../../program-name.ts';
 import type { DemoCluster } from '../demo-cluster.ts';
 import { formatLogLine, type DemoProcess } from '../demo-process.ts';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.ts';
@@ -70,7 +71,11 @@ export class ManagedPeer {
     );
     this.#channel = channel;
     try {
-      await channel.call('open', { config: this.#config, urls, delays }, START_TIMEOUT_MS);
+      await channel.call(
+        'open',
+        { config: this.#config, urls, delays, program: PROGRAM_NAME },
+        START_TIMEOUT_MS,
+      );
       this.state = 'running';
     } catch (error) {
       await this.stop('stopped');

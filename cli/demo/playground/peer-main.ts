@@ -16,9 +16,10 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
   process,
   'the demo controller',
   {
-    async open({ config, urls, delays }) {
+    async open({ config, urls, delays, program }) {
       faults.set(delays);
       node = await PeerNode.open(parseConfig(config), Date.now, {
+        commandLine: { program, loginCommand: undefined },
         wrapTransport: (open, events) => faults.wrapTransport(open, events, urls),
         faultInjector: {
           urls,

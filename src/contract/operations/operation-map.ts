@@ -146,7 +146,11 @@ interface OperationMap<E extends Encoding = 'json'> {
 
   // Ranges
   keys: Call<[], PageOptions, string[]>;
-  entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
+  entries: Call<
+    [],
+    PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'> & { skipShards?: number[] },
+    EntriesRow<E>[]
+  >;
   count: Call<[], CountOptions, { count: number }>;
   sizes: Call<[], Shared<'bucket' | 'prefix' | 'after' | 'limit'>, Schemas.KeySize[]>;
   clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'> & VisibilityOptions, { count: number }>;

@@ -65,6 +65,8 @@ export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   readonly httpAuth?: HttpAuthPlugin | undefined;
   /** The command line that prints a login link, for the login page. */
   readonly loginCommand?: string | undefined;
+  /** How the user runs the command line, for the hints of the console. */
+  readonly program?: string | undefined;
   /** Called with internal errors. Errors caused by a client are not reported. */
   readonly report: (error: RumeurError, operation: string) => void;
 }

@@ -29,7 +29,12 @@ export function attachHttp(
     if (handle) handle(request, response);
     else response.destroy();
   };
-  const files = new ConsoleFiles(options.demoPeerUrls ?? [], options.report, options.loginCommand);
+  const files = new ConsoleFiles(
+    options.demoPeerUrls ?? [],
+    options.report,
+    options.loginCommand,
+    options.program,
+  );
   const route = (request: IncomingMessage, response: ServerResponse, isAdmitted = true): void => {
     const isServed = isAdmitted && files.serve(request, response);
     if (isServed) return;

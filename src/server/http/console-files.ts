@@ -23,8 +23,10 @@ const FILES: ReadonlyMap<string, string> = new Map([
 /** The smallest comes first. Browsers accept Brotli only over HTTPS and from localhost. */
 const ENCODINGS = ['br', 'gzip'] as const;
 
-/** Strangers can read the page, so its login command must contain no path. Nor does it then need escaping. */
+/** Strangers can read the page, so its commands must contain no path. Nor do they then need escaping. */
 const PLAIN_WORDS = /^[\p{L}\p{N}_. -]+$/u;
+
+const keepIfPlain = (command: string): string => (PLAIN_WORDS.test(command) ? command : '');
 
 type Report = (error: RumeurError, operation: string) => void;
 
@@ -48,9 +50,10 @@ export class ConsoleFiles {
   /**
    * @param peerUrls the urls of other peers that the page may connect to
    * @param loginCommand the command line that prints a login link
+   * @param program how the user runs the command line, such as `node cli.js`
    */
-  constructor(peerUrls: readonly string[], report: Report, loginCommand = '') {
-    this.#page = buildPage(PLAIN_WORDS.test(loginCommand) ? loginCommand : '');
+  constructor(peerUrls: readonly string[], report: Report, loginCommand = '', program = '') {
+    this.#page = buildPage(keepIfPlain(loginCommand), keepIfPlain(program));
     this.#report = report;
     const socketUrls = peerUrls.map((url) => url.replace(/^http/, 'ws'));
     const sockets = ["'self'", ...socketUrls].join(' ');
@@ -143,11 +146,12 @@ const MISSING = `The console is not in this build of Rumeur: dist/console is mis
 A bundler does not copy that folder. Mark the package "rumeur" as external, or open the console of another peer.
 `;
 
-const buildPage = (loginCommand: string): string => `<!doctype html>
+const buildPage = (loginCommand: string, program: string): string => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="login-command" content="${loginCommand}">
+<meta name="program" content="${program}">
 <title>Rumeur</title>
 <link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 8 8'%3E%3Ccircle cx='4' cy='4' r='3' fill='%231f55e0'/%3E%3C/svg%3E">
 <link rel="stylesheet" href="console/style.css">

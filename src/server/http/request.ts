@@ -42,15 +42,16 @@ const NO_BODY = 'pass options as query parameters, such as ?ttl=60';
 
 /**
  * Options that are not accepted as query parameters. Over HTTP, they are set through a header, the body
- * format or the `ttl` parameter. Only the library uses `purpose` and `base`.
+ * format or the `ttl` parameter. Only the library uses `purpose` and `base`, and only the console `skipShards`.
  */
-const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName | 'base'>([
+const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName | 'base' | 'skipShards'>([
   'raw',
   'ifVersion',
   'ttlMs',
   'idempotencyKey',
   'purpose',
   'base',
+  'skipShards',
 ]);
 const queryOptions = new WeakMap<OptionSet, OptionSet>();
 

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { invalidArgument } from '../../model/base/errors.ts';
 import type { WriterId } from '../../model/base/ids.ts';
+import { MAX_SHARDS } from '../../model/placement/stored-names.ts';
 import { parseDotWriterId } from '../../model/vector/dot.ts';
 import {
   AMOUNT,
@@ -24,7 +25,7 @@ import {
   pickOptions,
   VISIBILITY_OPTIONS,
 } from '../../contract/shared-options.ts';
-import { type Argument, flagOption } from '../../contract/parameter-builders.ts';
+import { type Argument, defineOption, flagOption } from '../../contract/parameter-builders.ts';
 import { parseList } from '../../contract/key-value-validation.ts';
 import { listVisibleBuckets } from '../auth/allow-all.ts';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.ts';
@@ -59,6 +60,9 @@ const KEYS: Argument<string[]> = {
 };
 
 const PAGE_OPTIONS = { ...SELECTION_OPTIONS, ...pickOptions('after', 'reverse', 'limit') };
+const SKIP_SHARDS = defineOption('for the console: leave out these shards, whose holders are down', () =>
+  z.array(z.int().min(0)).max(MAX_SHARDS),
+);
 
 const NOT_FOUND = { value: null, found: false } as const;
 
@@ -291,7 +295,11 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'entries',
     summary: 'lists keys with their values',
-    options: { ...PAGE_OPTIONS, ...pickOptions('conflicts', 'maxValueBytes', 'raw', 'consistency') },
+    options: {
+      ...PAGE_OPTIONS,
+      ...pickOptions('conflicts', 'maxValueBytes', 'raw', 'consistency'),
+      skipShards: SKIP_SHARDS,
+    },
     output: ({ page, listedRow }) => page(listedRow),
     access: 'read',
     resource: 'range',

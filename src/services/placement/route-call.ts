@@ -133,6 +133,8 @@ interface ShardShare {
 interface FanOutOptions<R> {
   /** Divides the limits of the call among the shards. */
   readonly divide?: (shardCount: number) => ShardShare;
+  /** The numbers of the shards to leave out. */
+  readonly skipped?: readonly number[] | undefined;
   /** Replaces `Router.run`. */
   readonly runShard?: (options: Options, caller: Caller) => MaybePromise<R>;
 }
@@ -141,12 +143,13 @@ interface FanOutOptions<R> {
 export function fanOut<R extends Reply>(
   { operation, caller, args, options, name }: BucketCall<R>,
   combine: (replies: R[]) => R,
-  { divide, runShard }: FanOutOptions<R> = {},
+  { divide, runShard, skipped = [] }: FanOutOptions<R> = {},
 ): MaybePromise<R> {
   runShard ??= (shardOptions, shardCaller) => caller.router.run(operation, shardCaller, args, shardOptions);
   const { placement, sessions } = caller.services;
   const { storedNames } = placement.resolve(name);
-  const shards = pickShards(storedNames, options.prefix);
+  const skippedNames = skipped.map((shard) => storedNames[shard]);
+  const shards = pickShards(storedNames, options.prefix).filter((shard) => !skippedNames.includes(shard));
   if (shards.length === 1) {
     return runShard({ ...options, bucket: shards[0] as BucketName }, caller);
   }
@@ -168,7 +171,8 @@ export const routeCount: CallRouter<ReplyOf<'invalidate'>> = (call) =>
 
 /** Routes a page of an ordered scan. */
 export function routeScan<Row extends Keyed>(call: BucketCall<Reply<Row[]>>): MaybePromise<Reply<Row[]>> {
-  const { caller, options } = call;
+  const { caller } = call;
+  const { skipShards, ...options }: Options & { skipShards?: readonly number[] } = call.options;
   const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
   const { maxPageBytes = MAX_PAGE_BYTES } = caller;
   const divide = (shardCount: number): ShardShare => {
@@ -176,7 +180,8 @@ export function routeScan<Row extends Keyed>(call: BucketCall<Reply<Row[]>>): Ma
     const rows = Math.ceil((SHARD_ROWS_FACTOR * limit) / shardCount) + SPARE_SHARD_ROWS;
     return { caller: withPageBytes(caller, bytes), options: { ...options, limit: Math.min(limit, rows) } };
   };
-  return fanOut(call, (pages) => mergePages(pages, limit, maxPageBytes, reverse), { divide });
+  const combine = (pages: Reply<Row[]>[]): Reply<Row[]> => mergePages(pages, limit, maxPageBytes, reverse);
+  return fanOut({ ...call, options }, combine, { divide, skipped: skipShards });
 }
 
 /** Copies a caller. Spreading omits class methods, so this binds the one that a scan needs. */
