@@ -9,6 +9,7 @@ import { useKeys } from './base/hooks.ts';
 import { updateQuery, href, useRoute } from './base/route.ts';
 import { getLoginProof } from './base/login.ts';
 import { StatusIcon } from './base/status-icon.tsx';
+import { LateFailures } from './base/use-action.tsx';
 import { useClusterStatus } from './use-cluster-status.ts';
 import { ClientsPage } from './clients/clients-page.tsx';
 import { DataPage } from './data/data-page.tsx';
@@ -92,6 +93,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
         </div>
       </header>
       <main>
+        <LateFailures />
         {polled && !polled.clusterStatus.demo && <InsecureWarning client={polled.client} />}
         {isLost && <ConnectionLost reason={error.message} />}
         {/* Hide the page instead of unmounting it, to keep the user's input. */}

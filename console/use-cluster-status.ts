@@ -2,6 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { ClusterStatus, DemoPeer } from '../src/contract/schemas/diagnostics.ts';
 import { ConsoleClient } from './base/client.ts';
 import { type PollResult, usePoll } from './base/hooks.ts';
+import type { PageProps } from './base/route.ts';
 import { unlessAborted } from '../src/plumbing/async/abort.ts';
 
 const POLL_INTERVAL_MS = 400;
@@ -17,10 +18,7 @@ const STALE_AFTER_MS_PER_PEER = 40;
 /** The request timeout when there is another peer to fall back to. */
 const TIMEOUT_MS = 3_000;
 
-interface PolledStatus {
-  readonly client: ConsoleClient;
-  readonly clusterStatus: ClusterStatus;
-}
+type PolledStatus = Omit<PageProps, 'route'>;
 
 /**
  * Polls the cluster status from the peer that served the page. In a demo, polls the peer named by `at`
@@ -76,11 +74,11 @@ function listRunningDemoPeers({ demo, peers }: ClusterStatus): DemoPeer[] {
 async function fetchFromAnyPeer([url, ...others]: readonly string[]): Promise<PolledStatus> {
   const client = ConsoleClient.at(url as string);
   try {
-    const request = () => client.call('clusterStatus', []);
-    const clusterStatus = await (others.length > 0
-      ? unlessAborted(AbortSignal.timeout(TIMEOUT_MS), request)
-      : request());
-    return { client, clusterStatus };
+    const request = async (): Promise<PolledStatus> => {
+      const clusterStatus = await client.call('clusterStatus', []);
+      return { client, clusterStatus, permissions: await client.getPermissions() };
+    };
+    return await (others.length > 0 ? unlessAborted(AbortSignal.timeout(TIMEOUT_MS), request) : request());
   } catch (error) {
     if (others.length === 0) throw error;
     return fetchFromAnyPeer(others);

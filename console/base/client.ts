@@ -7,6 +7,7 @@ import { OPERATION_TABLE } from '../../src/contract/operations/operation-table.t
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.ts';
 import { getOrCreate } from '../../src/model/base/collections.ts';
 import { clearLoginProof, getLoginProof } from './login.ts';
+import { type Permissions, toPermissions } from './permissions.ts';
 import type {
   ArgsOf,
   LookupName,
@@ -43,6 +44,7 @@ export class ConsoleClient {
   readonly url: string;
   #invoker: Promise<ClusterInvoker> | undefined;
   #disconnectedAt = -Infinity;
+  #permissions: Permissions | undefined;
 
   static at(url: string): ConsoleClient {
     return getOrCreate(ConsoleClient.#all, url, () => new ConsoleClient(url));
@@ -50,6 +52,15 @@ export class ConsoleClient {
 
   private constructor(url: string) {
     this.url = url;
+  }
+
+  /** Asks the peer once for each connection. @throws RumeurError */
+  async getPermissions(): Promise<Permissions> {
+    if (!this.#permissions) {
+      const { grants } = await this.call('whoami', []);
+      this.#permissions = toPermissions(grants);
+    }
+    return this.#permissions;
   }
 
   /** Returns the value of the reply. @throws RumeurError */
@@ -105,6 +116,7 @@ export class ConsoleClient {
         connection.onClose(() => {
           this.#disconnectedAt = performance.now();
           this.#invoker = undefined;
+          this.#permissions = undefined;
           pool.close();
         });
         return connection;

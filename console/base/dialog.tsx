@@ -20,3 +20,10 @@ export function Dialog({ title, onClose, children }: Props): VNode {
     </dialog>
   );
 }
+
+/** It is no submit button, because Enter in a field presses the first of those. */
+export const CancelButton = ({ label = 'Cancel' }: { readonly label?: string }): VNode => (
+  <button type="button" class="btn" onClick={({ currentTarget }) => currentTarget.closest('dialog')?.close()}>
+    {label}
+  </button>
+);

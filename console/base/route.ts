@@ -2,6 +2,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { useWindowEvent } from './hooks.ts';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.ts';
 import type { ConsoleClient } from './client.ts';
+import type { Permissions } from './permissions.ts';
 
 /** The parsed URL hash, such as `#/data/carts/cart:219?at=peer2`. */
 export interface ConsoleRoute {
@@ -58,4 +59,5 @@ export interface PageProps {
   /** The client for the connected peer, and the last cluster status that this peer returned. */
   readonly client: ConsoleClient;
   readonly clusterStatus: ClusterStatus;
+  readonly permissions: Permissions;
 }

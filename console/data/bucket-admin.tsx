@@ -6,16 +6,16 @@ import { SECOND_MS } from '../../src/model/base/time-units.ts';
 import { POLICIES } from '../../src/model/policies/policy.ts';
 import { toQualifiedName } from '../../src/model/placement/stored-names.ts';
 import type { ConsoleClient } from '../base/client.ts';
-import { Dialog } from '../base/dialog.tsx';
+import { CancelButton, Dialog } from '../base/dialog.tsx';
 import { formatNumber, formatSize } from '../../src/reporting/format.ts';
 import { usePoll } from '../base/hooks.ts';
 import { describePlacement, listHolderRows } from '../../src/reporting/describe-placement.ts';
 import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
 import { href, type PageProps } from '../base/route.ts';
 import { Hint } from '../base/hint.tsx';
-import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ErrorMessage, NotAllowed, Pending, useAction } from '../base/use-action.tsx';
 import { hasMetadata } from './key-state.ts';
-import { Form, VERBATIM } from './form.tsx';
+import { Form, TTL_SECONDS, VERBATIM } from './form.tsx';
 import { REFRESH_INTERVAL_MS } from './route-state.ts';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.ts';
 
@@ -49,7 +49,7 @@ const TtlField = ({ ttlMs }: Pick<BucketDetails, 'ttlMs'>): VNode => (
     Default TTL in seconds
     <input
       name="ttl"
-      type="number"
+      {...TTL_SECONDS}
       min={0.001}
       step="any"
       placeholder="none"
@@ -79,7 +79,7 @@ const PolicyField = (): VNode => (
 );
 
 export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
-  const { run, isBusy, error } = useAction();
+  const { run, isBusy, error } = useAction('The creation of a bucket');
   const create = ({ name = '', policy, ...fields }: Fields): void =>
     run(async () => {
       await client.call('createBucket', [name], {
@@ -121,11 +121,12 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
 export function BucketPlacement({
   client,
   clusterStatus,
+  permissions: { isAdmin },
   bucket,
-}: Pick<PageProps, 'client' | 'clusterStatus'> & { readonly bucket: string }): VNode {
+}: PageProps & { readonly bucket: string }): VNode {
   const load = (): Promise<BucketDetails> => client.call('showBucket', [bucket]);
   const { value: details, error } = usePoll(load, REFRESH_INTERVAL_MS, [client]);
-  if (!details || error) return <ErrorMessage error={error} />;
+  if (!details || error) return <Pending error={error} />;
   return (
     <section class="bucket-admin" aria-label="Placement of the bucket">
       <p>
@@ -145,6 +146,14 @@ export function BucketPlacement({
       {details.shards !== null && (
         <Shards details={details} sizes={clusterStatus.placement?.[bucket]?.shardSizes ?? []} />
       )}
+      {isAdmin ? <BucketChanges client={client} details={details} /> : <NotAllowed to="change buckets" />}
+    </section>
+  );
+}
+
+function BucketChanges({ client, details }: Props): VNode {
+  return (
+    <>
       {canExpire(details.policy) && (
         <UpdateTtl key={`${details.id} ${details.ttlMs}`} client={client} details={details} />
       )}
@@ -156,7 +165,7 @@ export function BucketPlacement({
           <DeleteBucket key={details.id} client={client} details={details} />
         </>
       )}
-    </section>
+    </>
   );
 }
 
@@ -235,7 +244,7 @@ const Shards = ({ details, sizes }: ShardsProps): VNode => (
 );
 
 function UpdateBucket({ client, details }: Props): VNode {
-  const { run, isBusy, error } = useAction();
+  const { run, isBusy, error } = useAction(`The update of ${details.name}`);
   const update = (fields: Fields): void => {
     const options = parsePlacement(fields);
     const change = options.on ? options : { ...options, everywhere: true };
@@ -259,7 +268,7 @@ function UpdateBucket({ client, details }: Props): VNode {
 }
 
 function UpdateTtl({ client, details }: Props): VNode {
-  const { run, isBusy, error } = useAction();
+  const { run, isBusy, error } = useAction(`The update of ${details.name}`);
   const update = (fields: Fields): void =>
     run(() => client.call('updateBucket', [toQualifiedName(details)], { ttlMs: parseTtl(fields) }));
   return (
@@ -275,7 +284,7 @@ function UpdateTtl({ client, details }: Props): VNode {
 
 /** Deletes by qualified name, so that it never deletes a later bucket with the same name. */
 function DeleteBucket({ client, details }: Props): VNode {
-  const { run, error } = useAction();
+  const { run, error } = useAction(`The deletion of ${details.name}`);
   const [isConfirming, setConfirming] = useState(false);
   const [typed, setTyped] = useState('');
   const openDialog = (): void => {
@@ -304,7 +313,7 @@ function DeleteBucket({ client, details }: Props): VNode {
             />
           </label>
           <div class="actions">
-            <button class="btn">Cancel</button>
+            <CancelButton />
             <button class="btn main" disabled={typed !== details.name} onClick={() => run(remove)}>
               Delete on all peers
             </button>

@@ -3,18 +3,19 @@ import type { BucketSummary } from '../../src/contract/schemas/diagnostics.ts';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.ts';
 import { href, type PageProps } from '../base/route.ts';
 import { StatusIcon } from '../base/status-icon.tsx';
+import { NotAllowed } from '../base/use-action.tsx';
 import { formatNumber, pluralize } from '../../src/reporting/format.ts';
 import { listOwnBuckets } from '../../src/reporting/health/bucket-checks.ts';
 import { POLICY_DESCRIPTIONS } from '../../src/reporting/policy-descriptions.ts';
 import { BucketPlacement, CreateBucket } from './bucket-admin.tsx';
 import { KeyList } from './key-list.tsx';
 import { KeyDetails } from './key-details.tsx';
-import type { DataRouteState } from './route-state.ts';
+import { type DataRouteState, getViewId } from './route-state.ts';
 import { Search } from './search.tsx';
 import { SpaceUsage } from './space-usage.tsx';
 
 export function DataPage(props: PageProps): VNode {
-  const { client, clusterStatus, route } = props;
+  const { client, clusterStatus, permissions, route } = props;
   const buckets = listOwnBuckets(clusterStatus);
   // A hand-typed URL may contain unescaped slashes in the key.
   const [, bucketSegment = '', ...keySegments] = route.path;
@@ -25,6 +26,7 @@ export function DataPage(props: PageProps): VNode {
   const isAboutBucket = view !== 'create' && view !== 'space';
   const showsKeys = view === undefined && summary !== undefined;
   const selection = { ...props, bucket, name };
+  const viewId = summary && getViewId({ ...selection, summary });
   const hasKey = name !== '' || route.query['new'] !== undefined;
   return (
     <div class={showsKeys && hasKey ? 'data with-key' : 'data'}>
@@ -49,11 +51,14 @@ export function DataPage(props: PageProps): VNode {
         <a href={href(['data'], { view: 'space' })} aria-current={view === 'space'}>
           Space usage
         </a>
-        <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
-          New bucket…
-        </a>
+        {permissions.isAdmin && (
+          <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
+            New bucket…
+          </a>
+        )}
       </nav>
-      {view === 'create' && <CreateBucket client={client} />}
+      {view === 'create' &&
+        (permissions.isAdmin ? <CreateBucket client={client} /> : <NotAllowed to="create buckets" />)}
       {view === 'space' && (
         <SpaceUsage
           key={`${client.url}/${bucketSegment}/${prefix}`}
@@ -62,16 +67,14 @@ export function DataPage(props: PageProps): VNode {
           prefix={prefix}
         />
       )}
-      {view === 'placement' && (
-        <BucketPlacement key={bucket} client={client} clusterStatus={clusterStatus} bucket={bucket} />
-      )}
+      {view === 'placement' && <BucketPlacement key={bucket} {...props} bucket={bucket} />}
       {showsKeys && (
-        <section key={bucket} class="key-list" aria-label="Keys of the bucket">
+        <section key={viewId} class="key-list" aria-label="Keys of the bucket">
           <Search {...selection} summary={summary} />
           <KeyList {...selection} summary={summary} />
         </section>
       )}
-      {showsKeys && hasKey && <KeyDetails key={`${bucket}/${name}`} {...selection} summary={summary} />}
+      {showsKeys && hasKey && <KeyDetails key={`${viewId}/${name}`} {...selection} summary={summary} />}
     </div>
   );
 }

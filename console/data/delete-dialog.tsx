@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { Dialog } from '../base/dialog.tsx';
+import { CancelButton, Dialog } from '../base/dialog.tsx';
 import { buildWriteCondition, formatPreview, type KeyProps, type KeyState } from './key-state.ts';
 
 const UNCONDITIONAL_DELETE_NOTES: Partial<Record<string, string>> = {
@@ -26,7 +26,7 @@ export function DeleteDialog({ client, name, keyState, write }: KeyProps): VNode
             )}
           </p>
           <div class="actions">
-            <button class="btn">Cancel</button>
+            <CancelButton />
             <button
               class="btn main"
               onClick={() => write(() => client.call('delete', [name], buildWriteCondition(target)))}

@@ -3,6 +3,7 @@ import { RumeurError } from '../../src/model/base/errors.ts';
 import { compactJson } from '../../src/model/base/json-text.ts';
 import { indentJson, mergeJsonLists, toPlainText } from './json-format.ts';
 import type { DataRouteState } from './route-state.ts';
+import { parseTags } from './tag-text.ts';
 import {
   buildWriteCondition,
   type KeyState,
@@ -17,9 +18,10 @@ export interface DraftContent {
   readonly text: string;
   /**
    * The type of the value. If `undefined`, the input is treated as JSON when it is valid JSON, and as plain
-   * text otherwise.
+   * text otherwise. A text value stays text, so that a postcode does not become a number, but `plain` gives way to an
+   * object or an array.
    */
-  readonly kind: 'text' | 'JSON' | undefined;
+  readonly kind: 'text' | 'JSON' | 'plain' | undefined;
   /**
    * A binary or large value that the editor has not loaded. If set, that value is saved unchanged and `text`
    * is ignored.
@@ -34,6 +36,8 @@ export interface EditorDraft extends DraftContent {
   readonly chosen?: string | undefined;
   /** The TTL in seconds, as the user typed it. If absent, the new value keeps the old value's expiry. */
   readonly seconds?: string;
+  /** The tags, as the user typed them. If absent, the new value keeps the old value's tags. */
+  readonly tagText?: string;
 }
 
 export interface DraftProps {
@@ -43,9 +47,11 @@ export interface DraftProps {
 
 export const EMPTY_DRAFT: DraftContent = { text: '', kind: undefined, unloaded: undefined };
 
+const isObjectOrArray = (text: string): boolean => /^\s*[[{]/.test(text) && isJson(text);
+
 export function toEditable(json: string): DraftContent {
   const text = toPlainText(json);
-  if (text !== undefined) return { ...EMPTY_DRAFT, text, kind: 'text' };
+  if (text !== undefined) return { ...EMPTY_DRAFT, text, kind: isObjectOrArray(text) ? 'text' : 'plain' };
   return { ...EMPTY_DRAFT, text: indentJson(json), kind: 'JSON' };
 }
 
@@ -64,8 +70,11 @@ export function createDraft(keyState: KeyState): EditorDraft {
   return { keyState, chosen: last.version, ...toDraftContent(last) };
 }
 
-export const describeKind = ({ kind, text }: DraftContent): string =>
-  kind ?? (isJson(text) ? 'JSON' : 'text');
+export function describeKind({ kind, text }: DraftContent): string {
+  if (kind === 'text' || kind === 'JSON') return kind;
+  const readsAsJson = kind === 'plain' ? isObjectOrArray(text) : isJson(text);
+  return readsAsJson ? 'JSON' : 'text';
+}
 
 export function getTtlMs({ seconds, keyState }: EditorDraft): number | undefined {
   if (seconds === '') return undefined;
@@ -89,12 +98,12 @@ function toJson(content: DraftContent): string {
 
 /** @throws RumeurError */
 export async function save(routeState: DataRouteState, draft: EditorDraft): Promise<void> {
-  const { keyState, unloaded } = draft;
+  const { keyState, unloaded, tagText } = draft;
   const value = unloaded ? await fetchFullValue(routeState, keyState, unloaded) : toJson(draft);
-  const tags = await fetchTags(routeState, keyState);
+  const tags = tagText === undefined ? await fetchTags(routeState, keyState) : parseTags(tagText);
   await routeState.client.call('set', [routeState.name, value], {
     ...buildWriteCondition(keyState),
     ttlMs: getTtlMs(draft) ?? (staysPermanent(draft) ? 'never' : undefined),
-    ...(tags && { tags }),
+    ...(tags.length > 0 && { tags }),
   });
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { formatElapsed, pluralize } from '../../src/reporting/format.ts';
+import { formatElapsed } from '../../src/reporting/format.ts';
 import { usePoll } from '../base/hooks.ts';
 import { SiblingPicker } from './sibling-picker.tsx';
 import {
@@ -12,7 +12,7 @@ import {
   getTtlMs,
   staysPermanent,
 } from './editor-draft.ts';
-import { Form, VERBATIM } from './form.tsx';
+import { Form, TTL_SECONDS, VERBATIM } from './form.tsx';
 import {
   fetchTags,
   hasMetadata,
@@ -23,6 +23,8 @@ import {
   formatWriter,
 } from './key-state.ts';
 import { LazyValue } from './lazy-value.tsx';
+import { getViewId } from './route-state.ts';
+import { formatTags } from './tag-text.ts';
 
 const MAX_ROWS = 14;
 /** Longer text probably wraps, so its line breaks do not show how many rows it needs. */
@@ -33,7 +35,7 @@ function countRows(text: string): number {
   return Math.min(MAX_ROWS, text.split('\n').length + 2);
 }
 
-/** Unsaved drafts by key. A draft and its precondition are kept here while the user looks at other keys. */
+/** Unsaved drafts by peer, bucket and key. A draft and its precondition are kept here while the user looks at other keys. */
 const unsaved = new Map<string, EditorDraft>();
 
 type DraftChange = (previous: EditorDraft | undefined) => EditorDraft | undefined;
@@ -55,20 +57,21 @@ function useUnsaved(id: string): [EditorDraft | undefined, (change: DraftChange)
  * no longer change the text or the write's precondition.
  */
 export function Editor(props: KeyProps): VNode {
-  const { keyState, write, isBusy } = props;
-  const [edited, setEdited] = useUnsaved(`${props.bucket}/${props.name}`);
+  const { keyState, write, isBusy, isReadOnly } = props;
+  const [edited, setEdited] = useUnsaved(`${getViewId(props)}/${props.name}`);
   const draft = useMemo(() => edited ?? createDraft(keyState), [edited, keyState]);
   const change = (changes: Partial<EditorDraft>): void =>
     setEdited((previous) => ({ ...(previous ?? draft), ...changes }));
   const { values, policy } = draft.keyState;
   const isFinal = policy === 'fww' && values.length > 0;
+  const isLocked = isFinal || isReadOnly;
   const send = async (): Promise<void> => {
     await save(props, draft);
     // Keep any edits made while the save was in flight.
     setEdited((latest) => (latest === draft ? undefined : latest));
   };
   const submit = (): void => {
-    if (!isBusy) write(send);
+    if (!isBusy && !isLocked) write(send);
   };
   return (
     <Form class={edited ? 'editor unsaved' : 'editor'} onSend={submit}>
@@ -80,7 +83,7 @@ export function Editor(props: KeyProps): VNode {
           routeState={props}
           keyState={draft.keyState}
           value={draft.unloaded}
-          isFinal={isFinal}
+          isLocked={isLocked}
           change={change}
         />
       ) : (
@@ -88,7 +91,7 @@ export function Editor(props: KeyProps): VNode {
           aria-label="Value"
           {...VERBATIM}
           rows={countRows(draft.text)}
-          readOnly={isFinal}
+          readOnly={isLocked}
           value={draft.text}
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
         />
@@ -99,18 +102,18 @@ export function Editor(props: KeyProps): VNode {
       {isFinal ? (
         <small>The first write wins: this value cannot be changed or deleted.</small>
       ) : (
-        <>
-          <MetadataFields draft={draft} change={change} routeState={props} />
-          <div class="actions">
-            <button class="btn main">{isBusy ? 'Saving…' : getSaveLabel(draft)}</button>
-            {edited && (
-              <button type="button" class="btn" onClick={() => setEdited(() => undefined)}>
-                Discard
-              </button>
-            )}
-            <small>{describeSaveCondition(draft.keyState)}</small>
-          </div>
-        </>
+        <MetadataFields draft={draft} change={change} routeState={props} />
+      )}
+      {!isLocked && (
+        <div class="actions">
+          <button class="btn main">{isBusy ? 'Saving…' : getSaveLabel(draft)}</button>
+          {edited && (
+            <button type="button" class="btn" onClick={() => setEdited(() => undefined)}>
+              Discard
+            </button>
+          )}
+          <small>{describeSaveCondition(draft.keyState)}</small>
+        </div>
       )}
     </Form>
   );
@@ -158,7 +161,7 @@ const ConcurrentChange = ({
   </div>
 );
 
-/** Inputs for the value's type and TTL, and what saving does to its other metadata. */
+/** Inputs for the value's type, TTL and tags. */
 function MetadataFields({
   draft,
   change,
@@ -166,16 +169,13 @@ function MetadataFields({
 }: DraftProps & { readonly routeState: KeyProps }): VNode {
   const { policy, values } = draft.keyState;
   const ttlMs = getTtlMs(draft);
-  const { tags, ephemeral, version } = values[0] ?? {};
-  const { value: tagNames, error } = usePoll(() => fetchTags(routeState, draft.keyState), Infinity, [
-    version,
-  ]);
+  const { ephemeral } = values[0] ?? {};
   // Freeze the TTL countdown while the field has focus, so that the user can type.
   const [frozen, setFrozen] = useState<string | undefined>(undefined);
   const countdown = ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000));
   const seconds = draft.seconds ?? frozen ?? countdown;
   return (
-    <div class="metadata">
+    <fieldset class="metadata" disabled={routeState.isReadOnly}>
       {!draft.unloaded && (
         <label>
           <small>Type</small>
@@ -192,7 +192,7 @@ function MetadataFields({
         <label>
           <small>TTL in seconds</small>
           <input
-            type="number"
+            {...TTL_SECONDS}
             min="1"
             placeholder={staysPermanent(draft) ? 'none' : 'default'}
             value={seconds}
@@ -205,17 +205,33 @@ function MetadataFields({
           />
         </label>
       )}
-      {tags !== undefined && (
-        <small class="whole-line">
-          The value keeps its {pluralize(tags, 'tag')}{' '}
-          {!error && tagNames && <code>{JSON.stringify(tagNames)}</code>}
-        </small>
-      )}
+      {hasMetadata(policy) && <TagField {...{ draft, change, routeState }} />}
       {ephemeral && (
         <small class="whole-line warning">
           This key is ephemeral. Once you save it, it no longer disappears with its writer.
         </small>
       )}
-    </div>
+    </fieldset>
+  );
+}
+
+function TagField({ draft, change, routeState }: DraftProps & { readonly routeState: KeyProps }): VNode {
+  const [write] = draft.keyState.values;
+  const load = async () => ({ write, tags: await fetchTags(routeState, draft.keyState) });
+  const { value: loaded } = usePoll(load, Infinity, [write?.version]);
+  const text = draft.tagText ?? formatTags(loaded?.tags ?? []);
+  // An edit of another version's tags would drop those that the user has not seen.
+  const isOutdated = draft.tagText === undefined && loaded?.write?.version !== write?.version;
+  return (
+    <label class="whole-line">
+      <small>Tags, separated by commas</small>
+      <input
+        placeholder="none"
+        value={text}
+        readOnly={isOutdated}
+        {...VERBATIM}
+        onInput={({ currentTarget }) => change({ tagText: currentTarget.value })}
+      />
+    </label>
   );
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ErrorMessage, NotAllowed, Pending, useAction } from '../base/use-action.tsx';
 import { RumeurError } from '../../src/model/base/errors.ts';
 import { usePoll, useWindowEvent } from '../base/hooks.ts';
 import { CounterEditor } from './counter-editor.tsx';
@@ -70,18 +70,21 @@ function Contents(routeState: DataRouteState): VNode {
     error,
     refresh,
   } = usePoll(() => fetchKeyState(routeState), REFRESH_INTERVAL_MS, [routeState.client]);
-  const action = useAction();
-  if (!keyState) return <ErrorMessage error={error} />;
+  const { bucket, name, permissions } = routeState;
+  const action = useAction(`The write of ${name} in ${bucket}`);
+  if (!keyState) return <Pending error={error} />;
+  const isReadOnly = !permissions.mayWrite(bucket, name);
   const write = (act: () => Promise<unknown>): void => action.run(() => act().finally(refresh));
-  const props = { ...routeState, keyState, write, isBusy: action.isBusy };
+  const props = { ...routeState, keyState, write, isBusy: action.isBusy, isReadOnly };
   const ValueEditor = SPECIAL_EDITORS[keyState.policy] ?? Editor;
   return (
     <>
       <ErrorMessage error={error} />
       <ValueEditor {...props} />
-      {mayHaveFields(keyState) && <FieldEditor {...props} />}
+      {isReadOnly && <NotAllowed to="change this key" />}
+      {!isReadOnly && mayHaveFields(keyState) && <FieldEditor {...props} />}
       <KeyError routeState={routeState} error={action.error} />
-      {keyState.policy !== 'fww' && <DeleteDialog {...props} />}
+      {!isReadOnly && keyState.policy !== 'fww' && <DeleteDialog {...props} />}
       <KeyHistory keyState={keyState} />
     </>
   );

@@ -1,11 +1,14 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.tsx';
+import { Pending } from '../base/use-action.tsx';
 import { usePoll } from '../base/hooks.ts';
-import { formatElapsed, escapeKey } from '../../src/reporting/format.ts';
+import { href } from '../base/route.ts';
+import { formatElapsed, formatList, escapeKey } from '../../src/reporting/format.ts';
 import { fetchNonEmptyPage } from './pagination.ts';
 import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.ts';
 import { formatPreview } from './key-state.ts';
+import { listUnavailableShards } from './shard-holders.ts';
+import { formatTags } from './tag-text.ts';
 import type { EntriesRow } from '../../src/contract/operations/operation-map.ts';
 
 const ROWS = 25;
@@ -22,7 +25,7 @@ interface KeyPage {
   readonly after: string | undefined;
 }
 
-async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
+async function fetchPage(routeState: DataRouteState, skipShards: number[]): Promise<KeyPage> {
   const { client, bucket, route } = routeState;
   const { prefix, tag, after: start, before: end, conflicts } = route.query;
   const address = buildKeyLink(routeState, '');
@@ -35,6 +38,7 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
     limit: ROWS,
     raw: true,
     maxValueBytes: LISTED_BYTES,
+    ...(skipShards.length > 0 && { skipShards }),
   } as const;
   const { value: rows, after: further } = await fetchNonEmptyPage(end ?? start, (after) =>
     client.request('entries', [], { ...options, after }),
@@ -47,18 +51,47 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
   return { address, rows, before: firstFetchedKey, after: further };
 }
 
-/** Shows one page of a bucket's keys. Only the current page is kept in memory. */
+/** Lists the keys of the shards that have a reachable holder, because a call for all shards would wait and fail. */
 export function KeyList(routeState: DataRouteState): VNode {
-  const { client, name, route } = routeState;
+  const { client, clusterStatus, bucket } = routeState;
+  const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
+  const { value: missing = [] } = usePoll(
+    async () => (isSharded ? listUnavailableShards(await client.call('showBucket', [bucket])) : []),
+    REFRESH_INTERVAL_MS,
+    [client],
+  );
+  return (
+    <>
+      {missing.length > 0 && (
+        <p class="problem" role="status">
+          This list lacks the keys of {missing.length === 1 ? 'shard' : 'shards'}{' '}
+          {formatList(missing.map(String))}, of which this peer reaches no holder.{' '}
+          <a class="link" href={href(['data', bucket], { view: 'placement' })}>
+            Show the holders
+          </a>
+        </p>
+      )}
+      <KeyTable {...routeState} missing={missing} />
+    </>
+  );
+}
+
+/** Shows one page of a bucket's keys. Only the current page is kept in memory. */
+function KeyTable(routeState: DataRouteState & { readonly missing: number[] }): VNode {
+  const { client, name, route, missing } = routeState;
   const address = buildKeyLink(routeState, '');
-  const { value: page, error } = usePoll(() => fetchPage(routeState), REFRESH_INTERVAL_MS, [client, address]);
+  const { value: page, error } = usePoll(() => fetchPage(routeState, missing), REFRESH_INTERVAL_MS, [
+    client,
+    address,
+    missing.join(),
+  ]);
   const opensFirstConflict = !name && route.query['conflicts'] === '1';
   const isCurrentPage = page?.address === address;
   const firstConflict = opensFirstConflict && isCurrentPage ? page.rows[0]?.key : undefined;
   useLayoutEffect(() => {
     if (firstConflict) location.replace(buildKeyLink(routeState, firstConflict));
   }, [firstConflict]);
-  if (error !== undefined || !page) return <ErrorMessage error={error} />;
+  if (error !== undefined || !page) return <Pending error={error} />;
   const renderPageLink = (side: 'before' | 'after', text: string): VNode | false =>
     page[side] !== undefined && (
       <a class="btn small" href={buildKeyLink(routeState, name, { ...FIRST_PAGE, [side]: page[side] })}>
@@ -69,7 +102,7 @@ export function KeyList(routeState: DataRouteState): VNode {
     <>
       {page.rows.length === 0 ? (
         <p class="soft" role="status">
-          {explainEmptyList(routeState, page)}
+          {missing.length > 0 ? 'The other shards have no such key.' : explainEmptyList(routeState, page)}
         </p>
       ) : (
         <table>
@@ -111,7 +144,7 @@ function KeyRow({
   readonly routeState: DataRouteState;
   readonly row: ListedRow;
 }): VNode {
-  const { key, siblings, expiresAt, omitted, by, ephemeral } = row;
+  const { key, siblings, expiresAt, omitted, by, ephemeral, tags } = row;
   // The browser's clock may differ from the peer's.
   const { clock = Date.now() } = routeState.clusterStatus;
   const isLargeSet = routeState.summary.policy === 'set' && omitted !== undefined;
@@ -121,6 +154,7 @@ function KeyRow({
         <a class="code" href={buildKeyLink(routeState, key)} aria-current={key === routeState.name}>
           {escapeKey(key)}
         </a>
+        {tags && <small class="tags">Tags: {formatTags(tags)}</small>}
       </td>
       <td class="soft">
         {ephemeral && <small class="soft">ephemeral · </small>}

@@ -20,7 +20,7 @@ const PREVIEW_LENGTH = 200;
 export type ValueContent = ListedValue<'raw'>;
 
 export type KeyWrite = ExplainedValue<'raw'>;
-type Explained = ValueOf<'explain', 'raw'>;
+export type Explained = ValueOf<'explain', 'raw'>;
 
 /** Whether the values of a bucket can have a TTL and tags. */
 export const hasMetadata = (policy: string): boolean => ['lww', 'record', 'leader'].includes(policy);
@@ -37,6 +37,8 @@ export interface KeyState extends Explained {
 export interface KeyProps extends DataRouteState {
   readonly keyState: KeyState;
   readonly isBusy: boolean;
+  /** Whether the caller's grants forbid writes to the key. */
+  readonly isReadOnly: boolean;
   /** Runs a write and refreshes the key. Shows the error if the write fails. */
   readonly write: (act: () => Promise<unknown>) => void;
 }
@@ -93,11 +95,11 @@ export async function fetchFullValue(
 export async function fetchTags(
   { client, bucket, name }: DataRouteState,
   { values: [write] }: KeyState,
-): Promise<readonly string[] | undefined> {
-  if (!write?.tags) return undefined;
+): Promise<readonly string[]> {
+  if (!write?.tags) return [];
   const { value: entry } = await client.request('entry', [name], { bucket });
   if (entry?.version !== write.version) throw createChangedError();
-  return entry.tags;
+  return entry.tags ?? [];
 }
 
 const createChangedError = (): RumeurError =>

@@ -16,12 +16,12 @@ interface Props {
   readonly routeState: DataRouteState;
   readonly keyState: KeyState;
   readonly value: KeyWrite;
-  readonly isFinal: boolean;
+  readonly isLocked: boolean;
   readonly change: (content: DraftContent) => void;
 }
 
 /** Shows a binary or large value. The value is fetched only when the user asks for it, and is not cached. */
-export function LazyValue({ routeState, keyState, value, isFinal, change }: Props): VNode {
+export function LazyValue({ routeState, keyState, value, isLocked, change }: Props): VNode {
   const action = useAction();
   const [beginning, setBeginning] = useState('');
   const show = (whole: string | ArrayBuffer): void => {
@@ -57,7 +57,7 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
         <button type="button" class="btn small" onClick={() => fetchThen(download)}>
           Download
         </button>
-        {!isFinal && (
+        {!isLocked && (
           <button type="button" class="btn small" onClick={() => change(EMPTY_DRAFT)}>
             Replace
           </button>

@@ -1,9 +1,7 @@
-import type { ConsoleClient } from '../base/client.ts';
 import type { Reply } from '../../src/contract/operation.ts';
 
 /** The maximum number of empty pages that one fetch skips. A page is empty if all its keys were deleted. */
 const MAX_EMPTY_PAGES = 8;
-const MAX_PREFIXES = 12;
 
 /** Returns the first non-empty page after `after`, giving up after `MAX_EMPTY_PAGES`. */
 export async function fetchNonEmptyPage<T>(
@@ -18,33 +16,40 @@ export async function fetchNonEmptyPage<T>(
   return page;
 }
 
+export interface Prefixes {
+  readonly found: readonly string[];
+  /** Whether later keys may have further prefixes. */
+  readonly hasMore: boolean;
+}
+
 /**
  * Suggests prefixes that narrow a search. Each suggestion extends `prefix` up to the next `:` or `/` in a
  * key. After finding a suggestion, the scan skips all other keys that start with that suggestion.
+ * @param limit the maximum number of suggestions, and of requests
  */
-export async function listPrefixes(client: ConsoleClient, bucket: string, prefix: string): Promise<string[]> {
+export async function listPrefixes(
+  fetchKeys: (cursor: { from?: string; after?: string }) => Promise<Reply<string[]>>,
+  prefix: string,
+  limit: number,
+): Promise<Prefixes> {
   const getPrefix = (key: string): string | undefined => {
     const end = key.slice(prefix.length).search(/[:/]/);
     return end < 0 ? undefined : key.slice(0, prefix.length + end + 1);
   };
   const found = new Set<string>();
   let cursor = {};
-  for (let requests = 0; requests < MAX_PREFIXES && found.size < MAX_PREFIXES; requests++) {
-    const { value: keys, after } = await client.request('keys', [], {
-      bucket,
-      prefix,
-      limit: 100,
-      ...cursor,
-    });
+  let hasMore = true;
+  for (let requests = 0; hasMore && requests < limit && found.size <= limit; requests++) {
+    const { value: keys, after } = await fetchKeys(cursor);
     const prefixes = keys.map(getPrefix);
     for (const suggestion of prefixes) {
       if (suggestion) found.add(suggestion);
     }
-    if (after === undefined) break;
+    hasMore = after !== undefined;
     const last = prefixes.at(-1);
     cursor = last ? { from: getPrefixEnd(last) } : { after };
   }
-  return [...found].slice(0, MAX_PREFIXES);
+  return { found: [...found].slice(0, limit), hasMore: hasMore || found.size > limit };
 }
 
 /** Returns the smallest string that sorts after all strings with this prefix. */

@@ -15,6 +15,13 @@ export interface DataRouteState extends PageProps {
   readonly name: string;
 }
 
+/** Identifies one peer's view of one definition of a bucket. A later bucket with the same name has another id. */
+export function getViewId({ client, bucket, summary }: Omit<DataRouteState, 'name'>): string {
+  const [storedName = bucket] = Object.keys(summary.copyHashes ?? {});
+  const [withoutShard] = storedName.split('.');
+  return `${client.url}/${withoutShard}`;
+}
+
 export const FIRST_PAGE = { after: undefined, before: undefined };
 
 /**

@@ -1,6 +1,5 @@
 import type { RefObject, VNode } from 'preact';
-import { useLayoutEffect, useRef } from 'preact/hooks';
-import { ErrorMessage } from '../base/use-action.tsx';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { usePoll } from '../base/hooks.ts';
 import { CountButton } from './count-button.tsx';
 import { hasMetadata } from './key-state.ts';
@@ -9,6 +8,8 @@ import { listPrefixes } from './pagination.ts';
 import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.ts';
 
 const PREFIXES_MS = 5_000;
+const FIRST_PREFIXES = 12;
+const KEYS_PER_REQUEST = 500;
 
 /**
  * Copies a text from the URL into an input only when that text changes. The URL lags slightly behind typing, so
@@ -43,10 +44,14 @@ export function Search(routeState: DataRouteState): VNode {
   const { client, bucket, name, route } = routeState;
   const { prefix = '', tag = '', conflicts } = route.query;
   const field = useQueryField(prefix);
-  const { value: prefixes = [], error } = usePoll(
-    async () => (conflicts ? [] : listPrefixes(client, bucket, prefix)),
+  const [limit, setLimit] = useState(FIRST_PREFIXES);
+  const fetchKeys = (cursor: object) =>
+    client.request('keys', [], { bucket, prefix, limit: KEYS_PER_REQUEST, ...cursor });
+  // The list of keys shows the error if the bucket cannot be read.
+  const { value: prefixes } = usePoll(
+    async () => (conflicts ? undefined : listPrefixes(fetchKeys, prefix, limit)),
     PREFIXES_MS,
-    [client, prefix, conflicts],
+    [client, prefix, conflicts, limit],
   );
   const narrowed = (to: string): string => buildKeyLink(routeState, name, { ...FIRST_PAGE, prefix: to });
   return (
@@ -62,18 +67,25 @@ export function Search(routeState: DataRouteState): VNode {
           onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
         />
         {hasMetadata(routeState.summary.policy) && <TagSearch {...routeState} />}
-        <a class="btn" href={buildKeyLink(routeState, '', { new: '1' })}>
-          New key
-        </a>
+        {routeState.permissions.mayWrite(bucket) && (
+          <a class="btn" href={buildKeyLink(routeState, '', { new: '1' })}>
+            New key
+          </a>
+        )}
       </div>
       <ul class="chips" aria-label="Prefixes">
-        {prefixes.map((suggestion) => (
+        {prefixes?.found.map((suggestion) => (
           <li key={suggestion}>
             <a class="code" href={narrowed(suggestion)} onClick={() => field.current?.focus()}>
               {suggestion}
             </a>
           </li>
         ))}
+        {prefixes?.hasMore && (
+          <li>
+            <button onClick={() => setLimit(2 * limit)}>More prefixes…</button>
+          </li>
+        )}
       </ul>
       {!conflicts && (prefix || tag) && (
         <CountButton
@@ -82,7 +94,6 @@ export function Search(routeState: DataRouteState): VNode {
           fetchCount={() => client.call('count', [], { bucket, prefix, tag: tag || undefined })}
         />
       )}
-      <ErrorMessage error={error} />
     </>
   );
 }

@@ -38,7 +38,7 @@ function LargeSetTools({ client, bucket, name }: KeyProps): VNode {
 }
 
 export function SetMembers(props: KeyProps): VNode {
-  const { client, bucket, name, route, isBusy, write } = props;
+  const { client, bucket, name, route, isBusy, isReadOnly, write } = props;
   const start = route.query['member'];
   const list = useRef<HTMLUListElement>(null);
   const { value: page, error } = usePoll(
@@ -61,9 +61,11 @@ export function SetMembers(props: KeyProps): VNode {
         {page?.value.map((member) => (
           <li key={member}>
             <code>{member}</code>
-            <button aria-label={`Remove ${member}`} onClick={(event) => remove(member, event)}>
-              ×
-            </button>
+            {!isReadOnly && (
+              <button aria-label={`Remove ${member}`} onClick={(event) => remove(member, event)}>
+                ×
+              </button>
+            )}
           </li>
         ))}
       </ul>
@@ -81,19 +83,21 @@ export function SetMembers(props: KeyProps): VNode {
         )}
       </p>
       {(start ?? page?.after) !== undefined && <LargeSetTools key={name} {...props} />}
-      <Form
-        class="one-line"
-        onSend={({ member = '' }, form) =>
-          write(async () => {
-            await client.call('sadd', [name, member], { bucket });
-            // Clear the field, unless the user has already typed the next member.
-            if (new FormData(form).get('member') === member) form.reset();
-          })
-        }
-      >
-        <input name="member" aria-label="New member" placeholder="new member" required {...VERBATIM} />
-        <button class="btn">Add</button>
-      </Form>
+      {!isReadOnly && (
+        <Form
+          class="one-line"
+          onSend={({ member = '' }, form) =>
+            write(async () => {
+              await client.call('sadd', [name, member], { bucket });
+              // Clear the field, unless the user has already typed the next member.
+              if (new FormData(form).get('member') === member) form.reset();
+            })
+          }
+        >
+          <input name="member" aria-label="New member" placeholder="new member" required {...VERBATIM} />
+          <button class="btn">Add</button>
+        </Form>
+      )}
       <ErrorMessage error={error} />
     </>
   );

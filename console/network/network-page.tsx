@@ -27,27 +27,31 @@ import { ConnectorList } from './connector-list.tsx';
 import { DemoChecklist } from './demo-checklist.tsx';
 import { runHealthChecks } from '../../src/reporting/health/health-checks.ts';
 import type { HealthFinding, Remedy } from '../../src/reporting/health/health-finding.ts';
-import { LeaderStatus } from './leader-status.tsx';
+import { LeaderBuckets } from './leader-status.tsx';
 import { listLinks } from './links.ts';
 import { PeerList } from './peer-list.tsx';
 import { useSelectedWrite } from './use-selected-write.ts';
 import { RecentWrites } from './recent-writes.tsx';
+import { WriteOutcome } from './write-outcome.tsx';
 
 const PLAYBACK_MS = 2_600;
 
 export function NetworkPage(props: PageProps): VNode {
   const { clusterStatus, route } = props;
   const playhead = usePlayhead(PLAYBACK_MS);
-  const { trace, arrivals, error, show } = useSelectedWrite(props, playhead);
+  const { trace, arrivals, outcome, error, show } = useSelectedWrite(props, playhead);
   const action = useAction();
-  const { findings, peers, links, leaderBuckets } = useMemo(
-    () => buildMapView(clusterStatus),
-    [clusterStatus],
-  );
-  const open = peers.find(({ name }) => name === route.query['peer']);
+  const view = useMemo(() => buildMapView(clusterStatus), [clusterStatus]);
+  const { findings, links, leaderBuckets } = view;
   const writer = getNamesById(clusterStatus).get(trace?.by ?? '');
+  const absence = outcome?.verdict === 'lost' && writer !== undefined ? 'skipped' : outcome?.verdict;
+  const peers = view.peers.map((peer) => ({
+    ...peer,
+    absence: trace?.unrecordedAt?.includes(peer.id) ? absence : undefined,
+  }));
+  const open = peers.find(({ name }) => name === route.query['peer']);
   const isExpected = (peer: ClusterPeer): boolean =>
-    arrivals.some((arrival) => arrival.peer === peer.id) ||
+    trace?.arrivals.some((arrival) => arrival.peer === peer.id) === true ||
     isKnownTarget(clusterStatus, peer, trace?.bucket ?? '');
   const injectFault = (fault: Fault): void =>
     action.run(() => pickFaultClient(fault, props).call('fault', [fault]));
@@ -56,7 +60,7 @@ export function NetworkPage(props: PageProps): VNode {
     const named = links.filter((link) => touched.includes(link)).map(({ names }) => names);
     if (named.length > 0) injectFault({ do: heals ? 'heal' : 'cut', links: named });
   };
-  useKeys({ Escape: () => updateQuery({ peer: undefined, write: undefined }) });
+  useKeys({ Escape: () => updateQuery({ peer: undefined, write: undefined, key: undefined }) });
   return (
     <>
       <Headline findings={findings} injectFault={injectFault} />
@@ -75,16 +79,18 @@ export function NetworkPage(props: PageProps): VNode {
             onLinks={clusterStatus.demo && toggleLinks}
           />
           {trace ? (
-            <Timeline peers={peers.filter(isExpected)} {...{ arrivals, head: playhead }}>
+            <Timeline
+              peers={peers.filter(isExpected)}
+              {...{ arrivals, head: playhead }}
+              remark={outcome && <WriteOutcome trace={trace} outcome={outcome} />}
+            >
               <code class="subject">{trace.key ?? trace.version}</code>{' '}
               {writer !== undefined && <span class="soft">changed by {writer},</span>}
             </Timeline>
           ) : (
             <p class="timeline soft">This timeline shows how a write spreads.</p>
           )}
-          {leaderBuckets.map((leaderBucket) => (
-            <LeaderStatus key={leaderBucket.bucket} leaderBucket={leaderBucket} />
-          ))}
+          <LeaderBuckets views={leaderBuckets} open={open?.id} />
           {clusterStatus.connectors && <ConnectorList connectors={clusterStatus.connectors} />}
         </div>
         <div class="side">
@@ -171,9 +177,11 @@ function Headline({
       <div class="headline" data-severity={worst.severity}>
         <StatusIcon state={worst.state} size={28} />
         <div>
-          <h1>{worst.sentence}</h1>
-          <p>
+          <div class="title">
             <Severity finding={worst} />
+            <h1>{worst.sentence}</h1>
+          </div>
+          <p>
             <Hint text={worst.detail} />
           </p>
           {worst.hint !== undefined && (

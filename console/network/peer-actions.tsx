@@ -3,9 +3,12 @@ import { useState } from 'preact/hooks';
 import type { BucketComparison } from '../../src/contract/schemas/status.ts';
 import type { Fault } from '../../src/contract/demo-fault.ts';
 import type { ClusterPeer, DemoPeer } from '../../src/contract/schemas/diagnostics.ts';
-import { ErrorMessage, useAction } from '../base/use-action.tsx';
+import { ErrorMessage, Pending, useAction } from '../base/use-action.tsx';
 import { ConsoleClient } from '../base/client.ts';
-import { Dialog } from '../base/dialog.tsx';
+import { CancelButton, Dialog } from '../base/dialog.tsx';
+import { Hint } from '../base/hint.tsx';
+import { usePoll } from '../base/hooks.ts';
+import { describeLastCopies } from '../data/shard-holders.ts';
 import type { PageProps } from '../base/route.ts';
 import type { CompactionResult } from '../../src/contract/schemas/compaction.ts';
 import { describeSizes, listCompactionNotes } from '../../src/reporting/describe-compaction.ts';
@@ -17,10 +20,12 @@ export function PeerActions({
   peer,
   clusterStatus,
   client,
+  permissions: { isAdmin },
   injectFault,
 }: PageProps & { readonly peer: ClusterPeer; readonly injectFault: (fault: Fault) => void }): VNode {
   const { id, name, status } = peer;
   const action = useAction();
+  const eviction = useAction(`The eviction of ${name}`);
   const [compared, setCompared] = useState<readonly BucketComparison[] | undefined>(undefined);
   const [isEvicting, setEvicting] = useState(false);
   const demoPeer = clusterStatus.demo?.peers.find((candidate) => candidate.name === name);
@@ -56,7 +61,7 @@ export function PeerActions({
         {status && !canCompare && (
           <small>There is no direct link to this peer. Open its console to compare its data.</small>
         )}
-        {!status && !demoPeer && (
+        {isAdmin && !status && !demoPeer && (
           <button class="btn small" onClick={() => setEvicting(true)}>
             Evict…
           </button>
@@ -65,14 +70,16 @@ export function PeerActions({
       <div role="status">
         {compared && formatComparisons(compared).map((line) => <p key={line}>{line}</p>)}
       </div>
-      <ErrorMessage error={action.error} />
-      {directClient && isResponding && <CompactAction key={id} name={name} client={directClient} />}
+      <ErrorMessage error={eviction.error ?? action.error} />
+      {isAdmin && directClient && isResponding && (
+        <CompactAction key={id} name={name} client={directClient} />
+      )}
       {isEvicting && (
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
-          <EvictionEffects name={name} />
+          <EvictionEffects {...{ peer, client, clusterStatus }} />
           <div class="actions">
-            <button class="btn">Keep waiting</button>
-            <button class="btn main" onClick={() => action.run(evict)}>
+            <CancelButton label="Keep waiting" />
+            <button class="btn main" onClick={() => eviction.run(evict)}>
               Evict
             </button>
           </div>
@@ -83,7 +90,7 @@ export function PeerActions({
 }
 
 function CompactAction({ name, client }: { readonly name: string; readonly client: ConsoleClient }): VNode {
-  const action = useAction();
+  const action = useAction(`The compaction of ${name}`);
   const [isAsking, setAsking] = useState(false);
   const [result, setResult] = useState<CompactionResult | undefined>(undefined);
   const compact = async (): Promise<void> => {
@@ -111,7 +118,7 @@ function CompactAction({ name, client }: { readonly name: string; readonly clien
             <code>damaged</code>. It keeps serving meanwhile.
           </p>
           <div class="actions">
-            <button class="btn">Cancel</button>
+            <CancelButton />
             <button class="btn main" onClick={() => action.run(compact)}>
               Compact
             </button>
@@ -127,7 +134,18 @@ function listProcessFaults(demoPeer: DemoPeer | undefined): (keyof typeof LABELS
   return demoPeer.state === 'running' ? ['stop', 'kill'] : ['start'];
 }
 
-function EvictionEffects({ name }: { readonly name: string }): VNode {
+function EvictionEffects({
+  peer: { id, name },
+  client,
+  clusterStatus: { placement = {} },
+}: Pick<PageProps, 'client' | 'clusterStatus'> & { readonly peer: ClusterPeer }): VNode {
+  const load = async (): Promise<string[]> => {
+    const buckets = await Promise.all(
+      Object.keys(placement).map((bucket) => client.call('showBucket', [bucket])),
+    );
+    return describeLastCopies(buckets, id);
+  };
+  const { value: lastCopies, error } = usePoll(load, Infinity, [client]);
   return (
     <>
       <p class="soft">
@@ -135,10 +153,16 @@ function EvictionEffects({ name }: { readonly name: string }): VNode {
         with addPeer. In a secure cluster, its key is revoked. If that key was stolen and is older than this
         peer, it can undo the eviction: rebuild the cluster with new keys.
       </p>
-      <p class="soft">
-        If {name} has the last copy of a bucket, that bucket stays unavailable until you run{' '}
-        <code>bucket update --recover</code> and restore a backup.
-      </p>
+      {!lastCopies && <Pending error={error} />}
+      {lastCopies?.length === 0 && <p class="soft">No bucket or shard has its only copy at {name}.</p>}
+      {lastCopies && lastCopies.length > 0 && (
+        <p class="problem">
+          <b>
+            The eviction loses data: {name} has the only copy of {formatList(lastCopies, Infinity)}.
+          </b>{' '}
+          <Hint text="Their reads and writes fail until you run `rumeur <config> bucket update <bucket> --recover`. Only a backup can bring the data back." />
+        </p>
+      )}
     </>
   );
 }

@@ -3,6 +3,8 @@ import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/con
 import { getNamesById } from '../../src/reporting/health/peer-conditions.ts';
 import { useLatest, usePoll } from '../base/hooks.ts';
 import { type PageProps, updateQuery } from '../base/route.ts';
+import type { Outcome } from '../data/conflicts.ts';
+import { useOutcome } from './use-outcome.ts';
 import type { MapArrival } from '../visualization/types.ts';
 import { type Playhead, useAutoplay } from '../visualization/playhead.ts';
 
@@ -16,6 +18,9 @@ const OFFSET_DECAY = 0.6;
 /** Formats a write id for the URL. */
 export const formatWriteId = ({ bucket, shard, version }: WriteId): string =>
   shard === undefined ? `${bucket}.${version}` : `${bucket}.${shard}.${version}`;
+
+/** Pins a write, or follows the latest ones. */
+export const selectWrite = (id: string | undefined): void => updateQuery({ write: id, key: undefined });
 
 function fetchTrace(client: PageProps['client'], writeId: string): Promise<Trace> {
   // The version is the last two parts: a writer id and a sequence number.
@@ -47,7 +52,9 @@ function toArrival({ via, ms, ...arrival }: TracedArrival): MapArrival {
 
 interface SelectedWrite {
   readonly trace: Trace | undefined;
+  /** Omits the peers that had the winner first. */
   readonly arrivals: readonly MapArrival[];
+  readonly outcome: Outcome | undefined;
   readonly error: Error | undefined;
   /** Plays this write's animation now, and then goes on to show newer writes. */
   readonly show: (write: WriteId) => void;
@@ -57,7 +64,8 @@ interface SelectedWrite {
  * Selects the write to animate. If the URL names a write, the hook selects that write. If the URL names none,
  * the hook switches to the latest write each time an animation finishes.
  */
-export function useSelectedWrite({ client, clusterStatus, route }: PageProps, head: Playhead): SelectedWrite {
+export function useSelectedWrite(props: PageProps, head: Playhead): SelectedWrite {
+  const { client, clusterStatus, route } = props;
   const latest = clusterStatus.writes[0] && formatWriteId(clusterStatus.writes[0]);
   const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
   useEffect(() => {
@@ -78,7 +86,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
       const isSameWrite = previous !== undefined && formatWriteId(previous) === id;
       // A write that has reached every holder needs no further polls.
       if (isSameWrite && isEverywhere(previous, clusterStatus)) return previous;
-      return fetchTrace(client, id);
+      const fetched = await fetchTrace(client, id);
+      // No peer may remember the key of a replaced write, so the history of a key names it in its links.
+      return { ...fetched, key: fetched.key ?? route.query['key'] ?? null };
     },
     POLL_INTERVAL_MS,
     [id],
@@ -89,16 +99,18 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const shownTrace = useLatest(trace);
   // A finished trace is not fetched again, so it may list a peer that has left since.
   const names = getNamesById(clusterStatus);
-  const arrivals = trace?.arrivals.filter(({ peer }) => names.has(peer)).map(toArrival) ?? [];
+  const outcome = useOutcome(props, trace);
+  const hasApplied = ({ peer, via }: TracedArrival): boolean => names.has(peer) && (!outcome || via !== null);
+  const arrivals = trace?.arrivals.filter(hasApplied).map(toArrival) ?? [];
   // Replay when the write reaches more peers, for example after a partition heals.
   const playbackKey = trace && `${formatWriteId(trace)} ${trace.replicas}`;
   const arrivalTimes = arrivals.flatMap(({ ms }) => ms ?? []);
   useAutoplay(head, playbackKey, arrivalTimes);
   const show = (write: WriteId): void => {
     setFollowed({ id: formatWriteId(write), since: performance.now() });
-    updateQuery({ write: undefined });
+    selectWrite(undefined);
     // Scroll the map into view, because on a phone it is below the form.
     document.querySelector('.map')?.scrollIntoView({ block: 'nearest' });
   };
-  return { trace, arrivals, error, show };
+  return { trace, arrivals, outcome, error, show };
 }

@@ -35,10 +35,12 @@ interface Props {
   readonly head: Playhead;
   /** The caption that identifies the write. */
   readonly children?: ComponentChildren;
+  /** A paragraph below the caption. */
+  readonly remark?: ComponentChildren;
 }
 
 /** Shows when each peer received a write, with one lane per peer in order of arrival. */
-export function Timeline({ peers, arrivals, head, children }: Props): VNode {
+export function Timeline({ peers, arrivals, head, children, remark }: Props): VNode {
   const [box, width] = useWidth();
   useKeys({ ' ': head.toggle, ArrowLeft: head.stepBack, ArrowRight: head.stepForward });
   const names = new Map(peers.map(({ id, name }) => [id, name]));
@@ -70,6 +72,7 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
         <small>{formatNote(head, peers.length)} </small>
         <Buttons head={head} />
       </div>
+      {remark}
       <div ref={box} class="lanes">
         <svg height={bottom + AXIS_HEIGHT} aria-hidden="true">
           <Axis scale={head.scale} x={x} bottom={bottom} />
@@ -153,8 +156,10 @@ function formatNote({ durationMs, scale }: Playhead, peers: number): string {
  * Returns the label for a peer that is not known to have received the write. An unresponsive peer may in fact
  * have the write, so it is labelled "unknown" instead of "not yet".
  */
-export const explainAbsence = (id: string, peers: readonly MapPeer[]): string =>
-  peers.some((peer) => peer.id === id && peer.state === 'down') ? 'unknown' : 'not yet';
+export function explainAbsence(id: string, peers: readonly MapPeer[]): string {
+  const peer = peers.find((candidate) => candidate.id === id);
+  return peer?.absence ?? (peer?.state === 'down' ? 'unknown' : 'not yet');
+}
 
 const formatArrivalTime = (segment: MapArrival): string => {
   if (segment.ms === null) return 'has it';

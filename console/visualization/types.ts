@@ -8,6 +8,8 @@ export interface MapPeer {
   readonly state: HealthState;
   /** A short label below the name. */
   readonly note?: string | undefined;
+  /** Why the selected write has no arrival at this peer, if the peer does not wait for it. */
+  readonly absence?: string | undefined;
 }
 
 export interface MapLink {

@@ -48,11 +48,11 @@ const withoutStreams: Plugin = {
 /** Calls of `h` compress better than those of the automatic JSX runtime, which the tsconfig would select. */
 const CLASSIC_JSX = { jsxFactory: 'h', jsxFragment: 'Fragment', inject: ['preact'], tsconfigRaw: {} };
 
-/** The highest level, 11, takes twice as long and saves only 2%. */
-const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 10 } };
+/** The highest level takes twice as long and saves only 2%, so only the files of the first page have it. */
+const BROTLI_LEVEL = { firstPage: 11, later: 10 };
 
 /** Adds the compressed bundles to `files`, and returns the esbuild metafile that lists their inputs. */
-async function bundle(files: Files, options: BuildOptions): Promise<Metafile> {
+async function bundle(files: Files, options: BuildOptions, level = BROTLI_LEVEL.later): Promise<Metafile> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
     outdir: CONSOLE,
@@ -67,8 +67,9 @@ async function bundle(files: Files, options: BuildOptions): Promise<Metafile> {
     write: false,
     metafile: true,
   });
+  const params = { [constants.BROTLI_PARAM_QUALITY]: level };
   for (const { path, contents } of outputFiles) {
-    files.set(`${path}.br`, await promisify(brotliCompress)(contents, BROTLI));
+    files.set(`${path}.br`, await promisify(brotliCompress)(contents, { params }));
   }
   return metafile;
 }
@@ -77,11 +78,15 @@ async function bundle(files: Files, options: BuildOptions): Promise<Metafile> {
 export async function bundleConsole(): Promise<string[]> {
   const files: Files = new Map();
   const metafiles = await Promise.all([
-    bundle(files, {
-      entryPoints: ['console/main.tsx', 'console/style.css'],
-      plugins: [withoutDefaultTransports, withoutStreams],
-      ...CLASSIC_JSX,
-    }),
+    bundle(
+      files,
+      {
+        entryPoints: ['console/main.tsx', 'console/style.css'],
+        plugins: [withoutDefaultTransports, withoutStreams],
+        ...CLASSIC_JSX,
+      },
+      BROTLI_LEVEL.firstPage,
+    ),
     bundle(files, { entryPoints: ['src/reporting/space/measure-space.ts'] }),
     bundle(files, {
       entryPoints: { worker: 'console/simulate/worker/main.ts' },

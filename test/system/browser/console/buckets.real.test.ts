@@ -51,7 +51,7 @@ inBrowser('the bucket forms', (visit) => {
       const confirm = page.getByRole('button', { name: 'Delete on all peers' });
       expect(await confirm.isDisabled()).toBe(true);
       await page.getByLabel('Type likes to confirm').fill('likes');
-      await confirm.click();
+      await page.keyboard.press('Enter');
       await page.getByRole('heading', { name: 'keys in default' }).waitFor();
       await expect(peer.showBucket('likes')).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
     } finally {

@@ -13,6 +13,7 @@ const SLOW_MS = 90_000;
 const button = (page: Page, name: string): Locator => page.getByRole('button', { name, exact: true });
 const link = (page: Page, name: string): Locator => page.getByRole('link', { name, exact: true });
 const field = (page: Page): Locator => page.getByLabel('Value', { exact: true });
+const tagField = (page: Page): Locator => page.getByLabel('Tags, separated by commas');
 const waitForText = (page: Page, where: string, hasText: string): Promise<void> =>
   page.locator(where, { hasText }).first().waitFor();
 const waitForValue = (read: () => Promise<unknown>, expected: unknown): Promise<unknown> =>
@@ -99,7 +100,7 @@ inBrowser('the data page', (visit) => {
       await page.keyboard.press('Escape');
       await expectAccessible(page);
       await button(page, 'Keep my version').click();
-      await page.getByText(/The value keeps its 2 tags .*"a, b"/).waitFor();
+      await waitForValue(() => tagField(page).inputValue(), expect.stringContaining('"a, b"'));
       await button(page, 'Save').click();
       await waitForText(page, '.current', mine);
       expect(await field(page).inputValue()).toContain(
@@ -110,7 +111,7 @@ inBrowser('the data page', (visit) => {
       expect(write).toMatchObject({ ttlMs: expect.closeTo(600_000, -5) });
       expect((await here.entry('price'))?.tags?.toSorted()).toEqual(['a, b', 'shop']);
       expect(await link(page, 'Trace').first().getAttribute('href')).toBe(
-        `#/network?write=default.${write?.version}`,
+        `#/network?write=default.${write?.version}&key=price`,
       );
 
       await button(page, 'Delete…').click();
@@ -136,6 +137,42 @@ inBrowser('the data page', (visit) => {
       await button(page, 'Save').click();
       await waitForValue(async () => (await here.entry('renewed'))?.expiresAt, undefined);
       expect(await here.entry('renewed')).toMatchObject({ value: bytes, tags: ['user:7'] });
+    },
+    SLOW_MS,
+  );
+
+  test(
+    'sets, lists and removes tags, and stores an object that is typed over a text',
+    async () => {
+      await here.set('city', 'Lyon');
+      const page = await visit(at('default/city?prefix=city'));
+      await field(page).fill('{"a":1}');
+      await tagField(page).fill('fr, "a, b"');
+      await page.getByLabel('TTL in seconds').fill('999999999');
+      expect(await page.locator('input:invalid').count()).toBe(1);
+      await page.getByLabel('TTL in seconds').fill('');
+      await button(page, 'Save').click();
+      await waitForText(page, 'td .tags', '"a, b"');
+      expect(await here.get('city')).toEqual({ a: 1 });
+      expect((await here.entry('city'))?.tags?.toSorted()).toEqual(['a, b', 'fr']);
+      await waitForText(page, '.current', '{"a":1}');
+      await tagField(page).fill('');
+      await button(page, 'Save').click();
+      await waitForValue(async () => (await here.entry('city'))?.tags, undefined);
+    },
+    SLOW_MS,
+  );
+
+  test(
+    'a draft does not follow into a new bucket with the same name',
+    async () => {
+      await here.createBucket('notes');
+      const page = await visit(at('notes/k'));
+      await field(page).fill('for the old bucket');
+      await here.deleteBucket('notes');
+      await here.createBucket('notes');
+      await here.set('k', 'new', { bucket: 'notes' });
+      await waitForValue(() => field(page).inputValue(), 'new');
     },
     SLOW_MS,
   );

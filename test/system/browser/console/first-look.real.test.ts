@@ -29,7 +29,7 @@ inBrowser('the first look at the console', (visit) => {
         'rgb(192, 20, 43)',
       );
       const text = await page.locator('.headline').innerText();
-      expect(text).toContain('Error: ');
+      expect(text).toContain('Error: The bucket seats');
       expect(text).not.toContain('catch up');
       await expectAccessible(page);
     },
@@ -56,7 +56,7 @@ inBrowser('the first look at the console', (visit) => {
   );
 
   test(
-    'a phone shows whole keys',
+    'a phone shows whole keys and all tabs',
     async () => {
       const peer = await fixture.open('one');
       await peer.set(LONG_KEY, 1);
@@ -66,6 +66,9 @@ inBrowser('the first look at the console', (visit) => {
       await page.goto(`${peer.url}/#/network?peer=one`);
       await page.locator('.subject').waitFor();
       expect(await countClipped(page)).toBe(0);
+      await page.setViewportSize({ width: 320, height: 640 });
+      const lastTab = await page.getByRole('link', { name: 'Simulate' }).boundingBox();
+      expect(lastTab && lastTab.x + lastTab.width).toBeLessThanOrEqual(320);
     },
     SLOW_MS,
   );

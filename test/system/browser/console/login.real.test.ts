@@ -34,6 +34,12 @@ inBrowser('the console of a secure peer', (visit) => {
       await logIn('read *:*');
       const { fingerprint } = await peer.status();
       await page.getByText(String(fingerprint)).waitFor();
+      await page.getByText('You have no permission to write').waitFor();
+      expect(await page.getByRole('button', { name: /^(Write|Compact)/ }).count()).toBe(0);
+      await peer.set('k', { a: 1 });
+      await page.goto(`${url}/#/data/default/k`);
+      await page.getByText('You have no permission to change this key').waitFor();
+      expect(await page.locator('main :is(button, a)', { hasText: /Save|Delete|field|New/ }).count()).toBe(0);
       expect(await page.context().cookies()).toMatchObject([
         { httpOnly: true, secure: true, sameSite: 'Strict' },
       ]);

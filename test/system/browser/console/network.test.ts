@@ -137,6 +137,63 @@ inBrowser('the console of a demo', (visit) => {
     await expectAccessible(page);
   }, 120_000);
 
+  test('explains which write has won a conflict, and reports a save that fails after the user has left', async () => {
+    const page = await open(2, { viewport: { width: 1280, height: 800 } });
+    expect(await page.locator('[name=program]').getAttribute('content')).toMatch(/^node .*cli\.js$/);
+    for (const other of ['peer1', 'peer3']) await run(2, 'fault', 'cut', 'peer2', other);
+    await run(1, 'set', 'seat', 'first', '--bucket', 'orders');
+    await run(2, 'set', 'seat', 'second', '--bucket', 'orders');
+    await run(2, 'set', 'same', 'A');
+    await page.getByRole('button', { name: /^same peer2/ }).waitFor();
+    await run(1, 'set', 'same', 'B');
+
+    await page.goto(`${demo.urls[1]}/#/data/seats/12`);
+    await page.getByLabel('Value', { exact: true }).fill('Ada');
+    await button(page, 'Save').click();
+    await page.getByRole('link', { name: 'Network' }).click();
+    const failure = page.getByRole('alert').filter({ hasText: 'The write of 12 in seats has failed' });
+    expect(await failure.textContent()).not.toContain('recover-quorum');
+    await expectAccessible(page);
+    await failure.getByRole('link', { name: 'Go back' }).click();
+    await page.locator('.unsaved').waitFor();
+    await page.getByLabel('Connected peer').selectOption('peer3');
+    await page.locator('.editor:not(.unsaved)').waitFor();
+
+    await run(2, 'fault', 'heal');
+    await page.goto(`${demo.urls[1]}/#/network`);
+    await button(page, 'same peer2 lost a conflict').click();
+    await page
+      .getByText(/^Lost to a write that peer1 made .* later: in this bucket, the last write wins/)
+      .waitFor();
+    expect(await page.getByLabel('Arrival at each peer').textContent()).toContain('peer1: skipped');
+    await expectAccessible(page);
+
+    await page.goto(`${demo.urls[1]}/#/data/orders/seat`);
+    const loser = page.locator('.history li', { hasText: 'second' });
+    await loser.getByText(/^Lost to a write that peer1 made .* earlier: .*the first write wins/).waitFor();
+    expect(await loser.textContent()).toMatch(/^Written \d\d:/);
+  }, 120_000);
+
+  test('keeps the voters in view while the leader is down, and never writes at another peer instead', async () => {
+    const page = await open(1, { viewport: { width: 1280, height: 800 } });
+    const voters = page.getByRole('region', { name: 'Voters of seats' });
+    const leadership = await voters.getByText(/^peer\d leads/).textContent();
+    const [leader = ''] = leadership?.split(' ') ?? [];
+    await page.goto(`${demo.urls[0]}/#/network?peer=${leader}&at=${leader === 'peer1' ? 'peer2' : 'peer1'}`);
+    await page.getByLabel('Target peer').selectOption(leader);
+    await button(page, 'kill -9').click();
+    await voters.getByText('no response').waitFor();
+    await page.evaluate('scrollTo(0, 0)');
+    const box = await voters.boundingBox();
+    expect(box && box.y + box.height).toBeLessThanOrEqual(800);
+    await button(page, 'Write').click();
+    await page.getByText(`because ${leader} is not running`).waitFor();
+    await page.setViewportSize({ width: 320, height: 640 });
+    await eventually('the page fits', () => page.evaluate('document.documentElement.scrollWidth <= 320'));
+    await button(page, `Start ${leader}`).click();
+    await expectConverged(page);
+  }, 120_000);
+
   test('animates a write, cuts links by dragging, and keeps working after the peer that served it stops', async () => {
     const page = await open(1, { reducedMotion: 'no-preference' });
     await button(page, 'Slow all by 100 ms').click();

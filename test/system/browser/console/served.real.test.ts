@@ -31,7 +31,7 @@ inBrowser('the console of a real peer', (visit) => {
       expect(await page.getByRole('button', { name: /Stop|kill|Heal|Slow/ }).count()).toBe(0);
       await page.getByLabel('Key', { exact: true }).fill('city');
       await page.keyboard.press('Enter');
-      await page.getByRole('alert').waitFor();
+      await page.getByRole('alert').getByRole('link', { name: 'Edit city' }).waitFor();
       expect(await peer.get('city')).toBe('Lyon');
       await page.close();
 
