@@ -12,7 +12,7 @@ const LAG_MS = 200;
 const STALL_MS = 600;
 /** A process keeps pausing if its loop has this many gaps within the window. */
 const REPEATED_PAUSES = 5;
-export const PAUSE_WINDOW_MS = 10_000;
+const PAUSE_WINDOW_MS = 10_000;
 
 /** The last times at which the peer was late, as values of `performance.now()`. */
 export interface LagTimes {
@@ -20,15 +20,15 @@ export interface LagTimes {
   readonly stalledAt: number;
   /** The last stall that was long enough for the neighbours to close their links. */
   readonly timedOutAt: number;
-  /** The last of several pauses in quick succession. */
-  readonly keptPausingAt: number;
+  /** Unlike the others, it lies ahead: until then, the process counts as one that keeps pausing. */
+  readonly keepsPausingUntil: number;
 }
 
 export const NO_LAG: LagTimes = {
   laggedAt: -Infinity,
   stalledAt: -Infinity,
   timedOutAt: -Infinity,
-  keptPausingAt: -Infinity,
+  keepsPausingUntil: -Infinity,
 };
 
 export class LagDetector {
@@ -59,14 +59,14 @@ export class LagDetector {
   read(now: number): LagTimes {
     const delayMs = now - Math.min(this.#dueAt, this.#backlogSince);
     if (delayMs <= LAG_MS) return this.#times;
-    const { stalledAt, timedOutAt, keptPausingAt } = this.#times;
+    const { stalledAt, timedOutAt, keepsPausingUntil } = this.#times;
     const hasStalled = delayMs > STALL_MS;
     const hasTimedOut = hasStalled && delayMs + RUN_INTERVAL_MS > this.#linkTimeoutMs;
     return {
       laggedAt: now,
       stalledAt: hasStalled ? now : stalledAt,
       timedOutAt: hasTimedOut ? now : timedOutAt,
-      keptPausingAt,
+      keepsPausingUntil,
     };
   }
 
@@ -89,6 +89,7 @@ export class LagDetector {
   #recordPause(now: number): void {
     const recent = this.#pauses.filter((at) => now - at < PAUSE_WINDOW_MS);
     this.#pauses = [...recent, now];
-    if (this.#pauses.length >= REPEATED_PAUSES) this.#times = { ...this.#times, keptPausingAt: now };
+    if (this.#pauses.length < REPEATED_PAUSES) return;
+    this.#times = { ...this.#times, keepsPausingUntil: now + PAUSE_WINDOW_MS };
   }
 }

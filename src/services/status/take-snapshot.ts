@@ -18,7 +18,6 @@ import type { Engine } from '../../runtime/engine.ts';
 import type { Keyring } from '../../security/keyring.ts';
 import type { ThrottledCallers } from '../auth/throttled-callers.ts';
 import type { ConsensusService } from '../consensus/consensus-service.ts';
-import { PAUSE_WINDOW_MS } from '../../runtime/lag-detector.ts';
 import type { EventLoopMonitor } from '../diagnostics/event-loop-monitor.ts';
 import type { Decider } from '../decider/decider.ts';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.ts';
@@ -260,7 +259,7 @@ function readSpeed({ engine, security, lagGuard, eventLoop }: SnapshotSources): 
   const blocks = eventLoop.read();
   const throttled = security?.throttled.list() ?? [];
   const lateHolders = engine.inspector.listLateHolders().slice(0, MAX_LISTED_PEERS);
-  const keepsPausing = performance.now() - engine.lag.keptPausingAt < PAUSE_WINDOW_MS;
+  const keepsPausing = performance.now() < engine.lag.keepsPausingUntil;
   return {
     ...(lateHolders.length > 0 && { lateHolders }),
     ...(blocks && { eventLoop: blocks }),

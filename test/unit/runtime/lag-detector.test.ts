@@ -43,7 +43,7 @@ test.each([
     for (const end = now + workMs; now < end; now += 100) detector.update(now, true, false);
     now += 600;
   }
-  const { stalledAt, keptPausingAt } = detector.read(now);
+  const { stalledAt, keepsPausingUntil } = detector.read(now);
   expect(stalledAt).toBe(-Infinity);
-  expect(keptPausingAt > 0).toBe(isRepeated);
+  expect(keepsPausingUntil > 0).toBe(isRepeated);
 });

@@ -141,8 +141,9 @@ inBrowser('the console of a demo', (visit) => {
     const page = await open(2, { viewport: { width: 1280, height: 800 } });
     expect(await page.locator('[name=program]').getAttribute('content')).toMatch(/^node .*cli\.js$/);
     for (const other of ['peer1', 'peer3']) await run(2, 'fault', 'cut', 'peer2', other);
-    await run(1, 'set', 'seat', 'first', '--bucket', 'orders');
-    await run(2, 'set', 'seat', 'second', '--bucket', 'orders');
+    // Otherwise, a random peer of that side would decide the write, and be its writer.
+    await run(1, 'set', 'seat', 'first', '--bucket', 'orders', '--consistency', 'stale');
+    await run(2, 'set', 'seat', 'second', '--bucket', 'orders', '--consistency', 'stale');
     await run(2, 'set', 'same', 'A');
     await page.getByRole('button', { name: /^same peer2/ }).waitFor();
     await run(1, 'set', 'same', 'B');
