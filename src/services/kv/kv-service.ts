@@ -16,6 +16,7 @@ import type {
 import type { KeySize } from '../../contract/schemas/kv-replies.ts';
 import type { BucketInfo } from '../../contract/schemas/status.ts';
 import { RumeurError } from '../../model/base/errors.ts';
+import type { ReadSet } from '../../model/base/key-range.ts';
 import type { BucketName } from '../../model/base/ids.ts';
 import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.ts';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.ts';
@@ -54,6 +55,7 @@ import { PendingValues } from './writes/pending-values.ts';
 import { LoadLeases } from './writes/load-leases.ts';
 import type { RuleFilter } from '../../model/erasure/erasure-rule.ts';
 
+const ALL_KEYS: ReadSet = { range: {} };
 const USE_PLAIN_GET = 'read this bucket with a plain get';
 
 /**
@@ -140,7 +142,7 @@ export class KvService implements Reads, EngineListener {
     return this.#readWhole(
       bucket,
       this.#charge(budget, (current: BucketState) => this.#reads.reader.readMany(current, keys)),
-      keys,
+      { keys },
     );
   }
 
@@ -162,6 +164,7 @@ export class KvService implements Reads, EngineListener {
     return this.#readWhole(
       bucket,
       this.#charge(budget, () => this.#reads.reader.members(bucket, key, range)),
+      { keys: [key] },
     );
   }
 
@@ -177,7 +180,9 @@ export class KvService implements Reads, EngineListener {
       return this.#reads.reader.hasMember(bucket, key, member);
     }
     const read = this.#charge(budget, () => this.#reads.reader.hasMember(bucket, key, member));
-    return sets instanceof SetEngine ? sets.whenApplied(read) : this.whenReadable(bucket, read);
+    return sets instanceof SetEngine
+      ? sets.whenApplied({ keys: [key] }, read)
+      : this.whenReadable(bucket, read);
   }
 
   countMembers(name: string, key: string, budget?: ReadBudget): MaybePromise<number> {
@@ -191,7 +196,7 @@ export class KvService implements Reads, EngineListener {
       if (building) return building.then(() => this.count(name, range, budget));
       return this.#reads.reader.count(current, range);
     };
-    return this.#readWhole(this.#engine.bucket(name), this.#charge(budget, read));
+    return this.#readWhole(this.#engine.bucket(name), this.#charge(budget, read), { range });
   }
 
   scan(name: string, range: ScanRange, budget?: ReadBudget): MaybePromise<Page<Row>> {
@@ -204,8 +209,8 @@ export class KvService implements Reads, EngineListener {
     };
     // Only a bulk delete scans expired keys. It may see part of a batch, because it returns no data, and it
     // must be able to free memory at a peer that cannot catch up.
-    if (range.withExpired) return this.whenReadable(bucket, () => read(bucket));
-    return this.#readWhole(bucket, this.#charge(budget, read));
+    if (range.withExpired) return this.whenReadable(bucket, () => read(bucket), { range });
+    return this.#readWhole(bucket, this.#charge(budget, read), { range });
   }
 
   /** Like `scanSizes`, for one key. @param after a member, if the key is a set */
@@ -241,8 +246,8 @@ export class KvService implements Reads, EngineListener {
     read: () => MaybePromise<T>,
   ): MaybePromise<T> {
     const charged = this.#charge(budget, read);
-    if (bucket.policy.storesSetMembers) return this.#readWhole(bucket, charged);
-    return this.whenReadable(bucket, charged, [key]);
+    if (bucket.policy.storesSetMembers) return this.#readWhole(bucket, charged, { keys: [key] });
+    return this.whenReadable(bucket, charged, { keys: [key] });
   }
 
   /** Whether `whenReadable` would run a read at once. Such a read needs no closure. */
@@ -254,7 +259,7 @@ export class KvService implements Reads, EngineListener {
   #readWhole<T>(
     bucket: BucketState,
     read: (current: BucketState) => MaybePromise<T>,
-    keys?: readonly string[],
+    readSet: ReadSet,
   ): MaybePromise<T> {
     if (bucket.policy.usesConsensus) return this.whenReadable(bucket, () => read(bucket));
     const attempt = (): MaybePromise<T> => {
@@ -264,22 +269,23 @@ export class KvService implements Reads, EngineListener {
       if (error) throw error;
       return read(current);
     };
-    return retryWhileCatchingUp(() => this.whenReadable(bucket, attempt, keys));
+    return retryWhileCatchingUp(() => this.whenReadable(bucket, attempt, readSet));
   }
 
   /**
    * Runs `read` once all earlier writes to the bucket are visible to reads, and at once if none is pending.
-   * @param keys the keys of the read, if they are known. It then sees no later write of them.
+   * @param readSet what the read accesses. If it lists keys, the read sees no later write of them.
    */
   whenReadable<T>(
     bucket: BucketState,
     read: () => MaybePromise<T>,
-    keys?: readonly string[],
+    readSet: ReadSet = ALL_KEYS,
   ): MaybePromise<T> {
     const { name, policy } = bucket;
     if (policy.usesConsensus) return this.#consensus.bucket(name).whenReadable(read);
     const sets = policy.storesSetMembers ? this.#getBucketEngine(bucket) : undefined;
-    if (sets instanceof SetEngine) return sets.whenReadable(read);
+    if (sets instanceof SetEngine) return sets.whenReadable(readSet, read);
+    const keys = 'keys' in readSet ? readSet.keys : undefined;
     return andThen(this.#engine.whenApplied(keys), read);
   }
 
@@ -478,7 +484,7 @@ export class KvService implements Reads, EngineListener {
       // `target.keys` lists the keys that the request left unchanged. For those keys, the writes to confirm are
       // the ones currently stored, so they must be looked up. Before that lookup, a follower must catch up to
       // the state in which the leader evaluated the request.
-      return await this.whenReadable(bucket, collect);
+      return await this.whenReadable(bucket, collect, { keys: target.keys });
     } catch (thrown) {
       if (bucket.copy !== 'leaving') throw thrown;
       // A leaving copy cannot be read. The new holders get all of its writes, which include the target.

@@ -2,6 +2,7 @@ import { withIdempotencyKey } from '../../../contract/shared-arguments.ts';
 import { andThen, type MaybePromise } from '../../../plumbing/async/maybe-promise.ts';
 import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.ts';
 import { checkKeyPart } from '../../../contract/key-value-validation.ts';
+import { createReadTest, type IndexRange, type ReadSet } from '../../../model/base/key-range.ts';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
 import { toSetMemberKey, PRESENT } from '../../../model/policies/set.ts';
 import type { LocalOp, WriteOp } from '../../../model/write-op.ts';
@@ -19,32 +20,34 @@ import { ConditionVariable } from '../../../plumbing/async/condition-variable.ts
  * The engine of a gossip bucket that stores each member of a set under its own key.
  *
  * Deleting a set reads its members first and takes several commits. To keep requests in order, a delete
- * starts after all earlier requests, and later requests to the bucket wait until it ends.
+ * starts after all earlier requests for its key, and later requests for that key wait until it ends.
  */
 export class SetEngine implements BucketEngine {
   readonly #bucket: BucketState;
   readonly #dependencies: KvDependencies;
-  /** Resolves when the latest delete has ended; `undefined` if no delete is running. */
-  #lastDelete: Promise<void> | undefined;
+  /** For each set that is being deleted, a promise that resolves when its latest delete has ended. */
+  readonly #lastDeletes = new Map<string, Promise<void>>();
 
   constructor(bucket: BucketState, dependencies: KvDependencies) {
     this.#bucket = bucket;
     this.#dependencies = dependencies;
   }
 
-  /** A read waits for the running deletes, the earlier writes and the key order, because it is a range read. */
-  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    return this.whenApplied(() => andThen(this.#dependencies.reads.whenOrdered(this.#bucket.name), read));
+  /** A read waits for the deletes of its keys, the earlier writes and the key order, because it is a range read. */
+  whenReadable<T>(readSet: ReadSet, read: () => MaybePromise<T>): MaybePromise<T> {
+    return this.whenApplied(readSet, () =>
+      andThen(this.#dependencies.reads.whenOrdered(this.#bucket.name), read),
+    );
   }
 
   /** Whether `whenApplied` would run a read at once. */
   get isIdle(): boolean {
-    return !this.#lastDelete && !this.#dependencies.engine.hasUnappliedWrites;
+    return this.#lastDeletes.size === 0 && !this.#dependencies.engine.hasUnappliedWrites;
   }
 
   /** Like `whenReadable`, for a read of one member, which needs no key order. */
-  whenApplied<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    return this.#afterDeletes(() => andThen(this.#dependencies.engine.whenApplied(), read));
+  whenApplied<T>(readSet: ReadSet, read: () => MaybePromise<T>): MaybePromise<T> {
+    return this.#afterDeletes(readSet, () => andThen(this.#dependencies.engine.whenApplied(), read));
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
@@ -62,7 +65,7 @@ export class SetEngine implements BucketEngine {
       checkKeyPart(key, 'the key together with the member');
       return { key, value: isAdding ? PRESENT : null };
     });
-    const results = await this.#afterDeletes(() => {
+    const results = await this.#afterDeletes({ keys: [setKey] }, () => {
       if (ops.length === 0) return [];
       return this.#commit(withIdempotencyKey(ops, idempotencyKey));
     });
@@ -71,20 +74,31 @@ export class SetEngine implements BucketEngine {
     return isAdding ? results.length - presentBefore : presentBefore;
   }
 
-  #afterDeletes<T>(run: () => MaybePromise<T>): MaybePromise<T> {
-    return this.#lastDelete ? this.#lastDelete.then(run) : run();
+  #afterDeletes<T>(readSet: ReadSet, run: () => MaybePromise<T>): MaybePromise<T> {
+    if (this.#lastDeletes.size === 0) return run();
+    const keys = 'keys' in readSet ? readSet.keys : this.#listDeleted(readSet.range);
+    const deletes = keys.flatMap((key) => this.#lastDeletes.get(key) ?? []);
+    return deletes.length === 0 ? run() : Promise.all(new Set(deletes)).then(run);
+  }
+
+  /** A listing may resume inside a set, so `after` excludes no key. */
+  #listDeleted({ after: _after, ...range }: IndexRange): string[] {
+    return this.#lastDeletes.keys().filter(createReadTest({ range })).toArray();
   }
 
   async #runDelete(ops: readonly WriteOp[]): Promise<WriteResult[]> {
+    const keys = ops.map(({ key }) => key);
     const ending = new ConditionVariable();
     const ended = ending.wait();
-    const deleted = this.#afterDeletes(() => this.#deleteSets(ops));
-    // Set it only after `#afterDeletes` has read it, or this delete would wait for itself.
-    this.#lastDelete = ended;
+    const deleted = this.#afterDeletes({ keys }, () => this.#deleteSets(ops));
+    // Register it only after `#afterDeletes` has run, or this delete would wait for itself.
+    for (const key of keys) this.#lastDeletes.set(key, ended);
     try {
       return await deleted;
     } finally {
-      if (this.#lastDelete === ended) this.#lastDelete = undefined;
+      for (const key of keys) {
+        if (this.#lastDeletes.get(key) === ended) this.#lastDeletes.delete(key);
+      }
       ending.notify();
     }
   }
@@ -118,8 +132,7 @@ export class SetEngine implements BucketEngine {
 }
 
 /**
- * The maximum number of members removed per commit. A commit of this size blocks the event loop no longer
- * than a `setMany` call does.
+ * The maximum number of members removed per commit. The calls of other keys run between two commits.
  */
 const SET_MEMBERS_PER_COMMIT = 1000;
 
