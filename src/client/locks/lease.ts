@@ -1,6 +1,9 @@
 import { toRumeurError } from '../../model/base/errors.ts';
 import { lockLostError, retryWhile } from '../../contract/lock-retry.ts';
+import { MAX_TIMER_MS } from '../../contract/limits.ts';
 import type { LockClient } from './lock-client.ts';
+import { onLateTimers } from './sleep-detector.ts';
+import { startStopwatch, type Stopwatch } from './stopwatch.ts';
 
 interface HeldLock {
   readonly name: string;
@@ -12,27 +15,8 @@ interface HeldLock {
  * The holder trusts the lease for only this fraction of the TTL, because the leader's clock may run faster.
  */
 const SAFE_TTL_FRACTION = 0.95;
-/**
- * The longest interval between expiry checks. A single long timer could fire too late, because timers do not
- * advance while the machine sleeps.
- */
-const CHECK_INTERVAL_MS = 250;
 /** Renewing this often leaves most of the TTL for retries. */
 export const RENEWALS_PER_TTL = 3;
-
-/** Returns the milliseconds since the stopwatch was started. */
-export type Stopwatch = () => number;
-
-/**
- * Starts a stopwatch that reads both the monotonic clock and the wall clock, and reports the longer elapsed
- * time. Either clock alone could underestimate the elapsed time: the monotonic clock stops while the machine
- * sleeps, and the wall clock can be set back.
- */
-export function startStopwatch(): Stopwatch {
-  const mono = performance.now();
-  const wall = Date.now();
-  return () => Math.max(performance.now() - mono, Date.now() - wall);
-}
 
 /**
  * Calls `check` before each read of a signal's state. No timer fires while the event loop is blocked, so a signal
@@ -59,6 +43,7 @@ export class Lease {
   /** The age at which the lock counts as lost, in milliseconds. */
   readonly #lostAt: number;
   readonly #lost = new AbortController();
+  readonly #stopListening = onLateTimers(() => this.#check());
   #age: Stopwatch;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isRenewing = false;
@@ -104,7 +89,7 @@ export class Lease {
     if (age >= renewAt && !this.#isRenewing) void this.#renew();
     const dueAt = this.#isRenewing ? this.#lostAt : renewAt;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#check(), Math.min(CHECK_INTERVAL_MS, dueAt - age));
+    this.#timer = setTimeout(() => this.#check(), Math.min(MAX_TIMER_MS, dueAt - age));
   }
 
   async #renew(): Promise<void> {
@@ -132,6 +117,7 @@ export class Lease {
 
   end(): void {
     this.#isOver = true;
+    this.#stopListening();
     clearTimeout(this.#timer);
   }
 }

@@ -2,7 +2,8 @@ import { unlessAborted, waitAtMost, whenAborted } from '../../plumbing/async/abo
 import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.ts';
 import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.ts';
 import { RumeurError, toRumeurError } from '../../model/base/errors.ts';
-import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.ts';
+import { Lease, RENEWALS_PER_TTL } from './lease.ts';
+import { startStopwatch, type Stopwatch } from './stopwatch.ts';
 import type { LockClient } from './lock-client.ts';
 import { createClosedError } from '../lifetime.ts';
 import { needsVoters } from '../../plumbing/async/retry.ts';
