@@ -12,6 +12,8 @@ export interface IndexRange {
   readonly after?: string;
   /** Returns the keys in descending order. Default false. */
   readonly reverse?: boolean;
+  /** Set if the caller ignores the keys that have only tombstones. A store may then omit them. */
+  readonly ignoresDeleted?: boolean;
 }
 
 /** The bounds of a range. It starts at `lower` and ends before the first key for which `isBeyond` is true. */

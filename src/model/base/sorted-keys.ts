@@ -6,6 +6,9 @@ const MAX_BLOCK_KEYS = 512;
 /** Up to this many new keys, a search for each is faster than sorting their block. */
 const MAX_SEARCHED_KEYS = 32;
 
+/** One scan finds at most this many new blocks of deleted keys, so that it does not block the event loop. */
+const MAX_FOUND_BLOCKS = 32;
+
 /** The faster native comparison gives UTF-8 order if one of two keys has no code unit from U+D800 on. */
 const isNativelyOrdered = (key: string): boolean => !/[\ud800-\uffff]/.test(key);
 
@@ -16,14 +19,19 @@ interface Block {
   readonly keys: string[];
   /** The keys that were added since the block was last sorted. */
   added: string[];
+  /** Set once a scan has found that all keys of the block are deleted. */
+  isDeleted: boolean;
 }
+
+export type KeyTest = (key: string) => boolean;
+type BlockTest = (block: Block) => boolean;
 
 /**
  * A set of keys, ordered by their UTF-8 bytes and stored in blocks. An insert just appends the key to
  * the right block. Each block is sorted lazily, when it is read or split.
  */
 export class SortedKeys {
-  readonly #blocks: Block[] = [{ from: '', keys: [], added: [] }];
+  readonly #blocks: Block[] = [{ from: '', keys: [], added: [], isDeleted: false }];
   /** Caches the last block found, because consecutive keys often share a block. */
   #cachedIndex = 0;
   size = 0;
@@ -34,6 +42,7 @@ export class SortedKeys {
     const block = this.#blocks[at] as Block;
     this.size++;
     block.added.push(key);
+    block.isDeleted = false;
     if (countKeys(block) > MAX_BLOCK_KEYS) this.#split(at);
   }
 
@@ -45,6 +54,7 @@ export class SortedKeys {
     if (keys[index] === key) return false;
     keys.splice(index, 0, key);
     this.size++;
+    this.markChanged(key);
     if (keys.length > MAX_BLOCK_KEYS) this.#split(at);
     return true;
   }
@@ -53,7 +63,7 @@ export class SortedKeys {
   #split(at: number): void {
     const block = this.#blocks[at] as Block;
     const keys = sortBlock(block).splice(MAX_BLOCK_KEYS / 2);
-    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, added: [] });
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, added: [], isDeleted: false });
   }
 
   /** Returns whether the key was in the set. */
@@ -68,12 +78,27 @@ export class SortedKeys {
     return true;
   }
 
-  /** Yields the keys of a range. The caller must not add or remove keys while iterating. */
-  *within(range: IndexRange): Generator<string, undefined, undefined> {
+  /** Call it when a deleted key may have a value again. See `within`. */
+  markChanged(key: string): void {
+    const block = this.#blocks[this.#findBlock(key)] as Block;
+    block.isDeleted = false;
+  }
+
+  /**
+   * Yields the keys of a range. The caller must not add or remove keys while iterating.
+   * @param isDeleted lets the scan omit whole blocks of deleted keys, which later scans skip at once
+   */
+  *within(range: IndexRange, isDeleted?: KeyTest): Generator<string, undefined, undefined> {
     const { lower, isBeyond } = toKeyBounds(range);
-    if (range.reverse === true) return yield* this.#descend(lower, isBeyond);
-    for (let at = this.#findBlock(lower); at < this.#blocks.length; at++) {
-      const keys = sortBlock(this.#blocks[at] as Block);
+    const maySkip = isDeleted && createBlockTest(isDeleted);
+    if (range.reverse === true) return yield* this.#descend(lower, isBeyond, maySkip);
+    const first = this.#findBlock(lower);
+    for (let at = first; at < this.#blocks.length; at++) {
+      const block = this.#blocks[at] as Block;
+      // A short scan stays in its first block, and must not pay for a test of all its keys.
+      if (at > first && isBeyond(block.from)) return undefined;
+      if (at > first && maySkip?.(block)) continue;
+      const keys = sortBlock(block);
       for (let i = findFirstAtLeast(keys, lower); i < keys.length; i++) {
         const key = keys[i] as string;
         if (isBeyond(key)) return undefined;
@@ -83,11 +108,18 @@ export class SortedKeys {
     return undefined;
   }
 
-  *#descend(lower: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
+  *#descend(
+    lower: string,
+    isBeyond: KeyBounds['isBeyond'],
+    maySkip: BlockTest | undefined,
+  ): Generator<string, undefined, undefined> {
     const startsBeyondRange = (at: number): boolean => isBeyond((this.#blocks[at] as Block).from);
     const end = lowerBound(this.#blocks.length, startsBeyondRange);
     for (let at = end - 1; at >= 0; at--) {
-      for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
+      const block = this.#blocks[at] as Block;
+      const isInnerBlock = at < end - 1 && compareUtf8(block.from, lower) >= 0;
+      if (isInnerBlock && maySkip?.(block)) continue;
+      for (const key of sortBlock(block).toReversed()) {
         if (compareUtf8(key, lower) < 0) return undefined;
         if (!isBeyond(key)) yield key;
       }
@@ -109,6 +141,17 @@ export class SortedKeys {
     }
     return this.#cachedIndex;
   }
+}
+
+/** Returns a test for one scan, which also marks the blocks that pass it. */
+function createBlockTest(isDeleted: KeyTest): BlockTest {
+  let found = 0;
+  return (block) => {
+    if (block.isDeleted || found === MAX_FOUND_BLOCKS) return block.isDeleted;
+    block.isDeleted = sortBlock(block).every(isDeleted);
+    if (block.isDeleted) found++;
+    return block.isDeleted;
+  };
 }
 
 function findFirstAtLeast(sorted: readonly string[], key: string): number {

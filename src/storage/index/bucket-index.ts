@@ -3,7 +3,7 @@ import type { WriterId } from '../../model/base/ids.ts';
 import { ShardedMap } from '../../model/base/sharded-map.ts';
 import type { IndexRange } from '../../model/base/key-range.ts';
 import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
-import { SortedKeys } from '../../model/base/sorted-keys.ts';
+import { type KeyTest, SortedKeys } from '../../model/base/sorted-keys.ts';
 import { isLongKey } from '../../protocol/protocol-18-limits.ts';
 import { type FrameLocation, WriterFrames } from './writer-frames.ts';
 
@@ -101,6 +101,11 @@ export class BucketIndex {
     if (isLongKey(key)) this.newerKeyCount--;
   }
 
+  /** Call it when a key that had only tombstones may have a value. */
+  markChanged(key: string): void {
+    this.#order?.markChanged(key);
+  }
+
   /** Runs one step of building the key order. Returns whether the order is complete. */
   buildOrder(): boolean {
     if (!this.#order) {
@@ -123,11 +128,11 @@ export class BucketIndex {
   }
 
   /** Yields the keys of a range. First completes the key order, unless the range has an internal prefix. */
-  keysWithin(range: IndexRange): Iterable<string> {
+  keysWithin(range: IndexRange, isDeleted?: KeyTest): Iterable<string> {
     if (isInternal(range.prefix ?? '')) return this.#internalOrder.within(range);
     let isComplete = false;
     while (!isComplete) isComplete = this.buildOrder();
-    return (this.#order as SortedKeys).within(range);
+    return (this.#order as SortedKeys).within(range, isDeleted);
   }
 }
 

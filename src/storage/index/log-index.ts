@@ -2,7 +2,7 @@ import QuickLRU from 'quick-lru';
 import { getOrCreate, lowerBound } from '../../model/base/collections.ts';
 import type { BucketName, WriterId } from '../../model/base/ids.ts';
 import { type Cell, EMPTY_CELL, LARGE_CELL_ENTRIES } from '../../model/cell.ts';
-import { isPermanentChecksum } from '../../model/entry-checksum.ts';
+import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-checksum.ts';
 import { type Dot, isSameDot } from '../../model/vector/dot.ts';
 import { compareEntries, type Entry } from '../../model/entry.ts';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.ts';
@@ -184,6 +184,7 @@ export class LogIndex implements StoreView {
     }
     const slots = this.#appendSlot(others, slot);
     bucket.slots.set(key, slots);
+    bucket.markChanged(key);
     this.#updateCachedCell(others, slots, (cell) => insertEntry(cell, this.#getEntry(key, slot)));
     location.hasSiblings = true;
     // The other writes were marked when they were added.
@@ -272,6 +273,7 @@ export class LogIndex implements StoreView {
     this.#liveBytes -= bytes;
     bucket.liveBytes -= bytes;
     if (!isPermanentChecksum(check)) location.collectable--;
+    if (isTombstoneChecksum(check)) bucket.markChanged(key);
     this.observer?.onWrite(-1, frame, slot - base, key, check);
   }
 
@@ -383,7 +385,10 @@ export class LogIndex implements StoreView {
   *cells(name: BucketName, range: IndexRange): Iterable<Cell> {
     const bucket = this.#buckets.get(name);
     if (!bucket) return;
-    for (const key of bucket.keysWithin(range)) yield this.#cell(key, bucket.slots.get(key) as Slots);
+    const isTombstone = (slot: number): boolean => isTombstoneChecksum(this.#slots.check(slot));
+    const isDeleted = (key: string): boolean => toSlotList(bucket.slots.get(key)).every(isTombstone);
+    const keys = bucket.keysWithin(range, range.ignoresDeleted ? isDeleted : undefined);
+    for (const key of keys) yield this.#cell(key, bucket.slots.get(key) as Slots);
   }
 
   buildOrder(name: BucketName): boolean {

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { extractRecords } from '../../tools/export-file.ts';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.ts';
 import { findFreePorts } from '../../tools/ports.ts';
+import { MANY_MEMBERS, MEMBERS_OF_EACH_BLOCK } from '../../tools/removed-members.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
 useVirtualTime();
@@ -141,16 +142,18 @@ describe('commands in buckets of each policy', () => {
 
   test('listings continue past a page that contains only removed members', async () => {
     const tags = ['--bucket', 'tags'];
-    for (let i = 0; i < 5; i++) {
-      const setMembers = Array.from({ length: 1000 }, (_, k) => `${i}/${k}`);
-      await peer.value('sadd', 'many', setMembers, { bucket: 'tags' });
-    }
+    await peer.value('sadd', 'many', MANY_MEMBERS, { bucket: 'tags' });
     await peer.value('delete', 'many', { bucket: 'tags' });
     await run('sadd', 'many', 'z', ...tags);
     expect(await peer.value('smembers', 'many', { bucket: 'tags' })).toEqual([]);
-    expect(await run('smembers', 'many', ...tags)).toEqual(prints('z\n'));
-    expect(await run('keys', 'many', '--json', ...tags)).toEqual(prints('["many"]\n'));
-    expect((await run('export', '-', ...tags)).stdout).toContain(
+    const runFirstScan = async (...args: string[]) => {
+      await peer.value('sadd', 'many', MEMBERS_OF_EACH_BLOCK, { bucket: 'tags' });
+      await peer.value('srem', 'many', MEMBERS_OF_EACH_BLOCK, { bucket: 'tags' });
+      return run(...args, ...tags);
+    };
+    expect(await runFirstScan('smembers', 'many')).toEqual(prints('z\n'));
+    expect(await runFirstScan('keys', 'many', '--json')).toEqual(prints('["many"]\n'));
+    expect((await runFirstScan('export', '-')).stdout).toContain(
       '{"bucket":"tags","key":"many","value":["z"]}\n',
     );
   });

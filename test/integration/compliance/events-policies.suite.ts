@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import type { ConfigInput } from '../../../src/index.ts';
+import { MANY_MEMBERS, MEMBERS_OF_EACH_BLOCK } from '../../tools/removed-members.ts';
 import { call, collect, connect, callForError, callForValue } from '../../tools/socket-client.ts';
 import type { EventsUnderTest } from './events.suite.ts';
 
@@ -266,21 +267,19 @@ export function describePolicies(title: string, open: Open): void {
       });
 
       test('a page with many removed members ends early, possibly empty, and returns where to resume', async () => {
-        for (let i = 0; i < 5; i++) {
-          const setMembers = Array.from({ length: 1000 }, (_, k) => `${i}/${String(k).padStart(3, '0')}`);
-          await value('sadd', 'r', setMembers, { bucket });
-        }
+        await value('sadd', 'r', MANY_MEMBERS, { bucket });
         expect(await value('delete', 'r', { bucket })).toMatchObject({ found: true });
         await value('sadd', 'r', 'z', { bucket });
         const first = await request('smembers', 'r', { bucket });
-        // A page examines at most 4,000 members, including removed ones.
-        expect(first).toEqual({ ok: true, value: [], more: true, after: '3/999' });
+        expect(first).toEqual({ ok: true, value: [], more: true, after: expect.stringMatching(/^\d{5}$/) });
         const rest = await request('smembers', 'r', { bucket, after: first.after });
         expect(rest).toEqual({ ok: true, value: ['z'] });
         for (const event of ['keys', 'entries']) {
+          await value('sadd', 'r', MEMBERS_OF_EACH_BLOCK, { bucket });
+          await value('srem', 'r', MEMBERS_OF_EACH_BLOCK, { bucket });
           const page = await request(event, { bucket, prefix: 'r' });
           // U+0000 separates the key of a set from its member.
-          expect(page).toEqual({ ok: true, value: [], more: true, after: 'r\u00003/999' });
+          expect(page).toEqual({ ok: true, value: [], more: true, after: `r\u0000${String(first.after)}` });
           const { after } = page;
           const expected = event === 'keys' ? 'r' : { key: 'r', value: ['z'] };
           expect(await value(event, { bucket, prefix: 'r', after })).toMatchObject([expected]);

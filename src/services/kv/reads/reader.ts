@@ -404,7 +404,12 @@ export class Reader {
     const prefix = findMemberPrefix(key);
     if (prefix === undefined) return 0;
     const countSlice = (rest: IndexRange) => countCells(this.#readRange(bucket.name, rest), hasPermanent);
-    const task = { bucket: bucket.name, range: { prefix }, countSlice, isCounted: hasPermanent };
+    const task = {
+      bucket: bucket.name,
+      range: { prefix, ignoresDeleted: true },
+      countSlice,
+      isCounted: hasPermanent,
+    };
     // A known size must not hide that the copy cannot be read.
     this.completeView(bucket.name);
     return this.setSizes.get(bucket.name, key, () => this.#runCount(task));
@@ -494,10 +499,12 @@ export class Reader {
     const { tag } = range;
     const view = this.#getView(name);
     if (range.conflicts) return { cells: conflicts?.cells(range, (key) => view.get(name, key)) ?? [], tag };
-    if (tag === undefined) return { cells: this.#readRange(name, range) };
+    // A bulk delete must also find the releases of ephemeral values, which are tombstones.
+    const scanned = { ...range, ignoresDeleted: !range.withExpired };
+    if (tag === undefined) return { cells: this.#readRange(name, scanned) };
     const tagged = this.#findTagged(name, tag, excludeIdempotencyRecords(range));
     if (tagged) return { cells: chargeCells(tagged, this.#budget) };
-    return { cells: this.#readRange(name, range), tag, maxVisited: MAX_TAG_TESTS_PER_TURN };
+    return { cells: this.#readRange(name, scanned), tag, maxVisited: MAX_TAG_TESTS_PER_TURN };
   }
 
   #readRange(bucket: BucketName, range: IndexRange): Iterable<Cell> {

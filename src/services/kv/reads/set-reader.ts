@@ -35,6 +35,8 @@ const MAX_LISTED_MEMBERS = 32;
 /** A page of sizes has this many times fewer sets than plain keys, so that it does not block the event loop. */
 const SET_ROW_COST = 8;
 
+const ONLY_PRESENT = { ignoresDeleted: true };
+
 /** Returns the prefix of the store keys of a set's members, or `undefined` if no set can have this key. */
 export const findMemberPrefix = (key: string): string | undefined =>
   key.includes(NUL) ? undefined : key + NUL;
@@ -59,11 +61,20 @@ export class SetReader {
   }
 
   /** Yields the stored entries of each member of a set, including removed members. */
-  *setMemberCells(bucket: BucketState, key: string, after?: string): Generator<FoundSetMember> {
+  setMemberCells(bucket: BucketState, key: string, after?: string): Generator<FoundSetMember> {
+    return this.#scanMembers(bucket, key, after, {});
+  }
+
+  *#scanMembers(
+    bucket: BucketState,
+    key: string,
+    after: string | undefined,
+    options: Pick<IndexRange, 'ignoresDeleted'>,
+  ): Generator<FoundSetMember> {
     const prefix = findMemberPrefix(key);
     if (prefix === undefined) return;
     const range = after === undefined ? { prefix } : { prefix, after: toSetMemberKey(key, after) };
-    for (const cell of this.#cells(bucket, range)) {
+    for (const cell of this.#cells(bucket, { ...range, ...options })) {
       const { member } = splitSetMemberKey(getCellKey(cell));
       yield { member, cell };
     }
@@ -71,7 +82,7 @@ export class SetReader {
 
   members(bucket: BucketState, key: string, { after, limit }: SetMemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
-    for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
+    for (const { member, cell } of this.#scanMembers(bucket, key, after, ONLY_PRESENT)) {
       const hasRoom = cell.some(isPermanent) ? page.add(member, member, member.length) : page.skip(member);
       if (!hasRoom) return page.partialPage;
     }
@@ -105,7 +116,7 @@ export class SetReader {
     let range = skipPastSet(requested, requested.after);
     for (;;) {
       let first: Entry | undefined;
-      for (const cell of this.#cells(bucket, range)) {
+      for (const cell of this.#cells(bucket, { ...range, ...ONLY_PRESENT })) {
         first = cell.find(isPermanent);
         if (first) break;
         const maySkip = page.skip(getCellKey(cell));
@@ -184,7 +195,7 @@ export class SetReader {
     budget: TurnBudget,
   ): string | undefined {
     let last = after;
-    for (const { member, cell } of this.setMemberCells(bucket, set.key, after)) {
+    for (const { member, cell } of this.#scanMembers(bucket, set.key, after, ONLY_PRESENT)) {
       if (budget.isSpent) return last;
       budget.spend();
       const entry = cell.findLast(isPermanent);
