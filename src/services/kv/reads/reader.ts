@@ -151,7 +151,7 @@ export class Reader {
     const cached = this.#readCache(position);
     if (cached !== undefined) return cached;
     const cell = this.cell(bucket, key);
-    const isLarge = position !== undefined && measureValue(cell[0] as Entry) >= minBytes;
+    const isLarge = position !== undefined && cell.some((stored) => measureValue(stored) >= minBytes);
     const entry = isLarge ? filterVisible(bucket.policy.resolve(cell), this.#now)[0] : undefined;
     if (!(entry instanceof FrameEntry)) return this.#readAndCache(bucket, key, position, cell)?.value;
     // The system's page cache returns these bytes almost as fast as the value cache would.
