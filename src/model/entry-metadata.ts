@@ -16,6 +16,9 @@ export type DeletedTotalRow = readonly [writerId: WriterId, seq: number, total: 
 /** A total of a counter that its writer has replaced since. `time` is in milliseconds since 1970. */
 export type EarlierTotal = readonly [time: number, seq: number, total: number];
 
+/** The index of the entry below a layer, and the members and bytes of the whole set after it. */
+export type SetLayer = readonly [below: number, count: number, bytes: number];
+
 /**
  * The metadata of an entry: everything in a write other than its key, value and causal context.
  *
@@ -58,6 +61,8 @@ export interface EntryMeta {
   readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
   /** In the tombstone of a record, the times of its deletes. See `policies/record-codec.ts`. */
   readonly deletes?: string;
+  /** Marks a change of a large set in a leader bucket. See `consensus/set-layers.ts`. */
+  readonly layer?: SetLayer;
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */

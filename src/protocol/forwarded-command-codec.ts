@@ -141,7 +141,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
     }),
     z.object({ ...commonFields, ...createIncrementFields(), expiresAt }),
     z.object({ ...commonFields, ...createPatchFields(), ifVersion }),
-    z.object({ ...commonFields, touch: z.literal(true), expiresAt }),
+    z.object({ ...commonFields, touch: z.literal(true), expiresAt, ifVersion }),
     z.object({
       ...commonFields,
       members: boundedList(shortString, MAX_LIST),

@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer';
 import { MAX_SHORT_KEY_BYTES } from '../model/base/ids.ts';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.ts';
+import { LAYERS_KEY } from '../model/consensus/set-layers.ts';
 import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.ts';
 
 const MAX_OLD_ITEMS = 1000;
@@ -19,6 +20,9 @@ const exceeds = (text: string, maxBytes: number): boolean =>
   MAX_UTF8_EXPANSION * text.length > maxBytes && Buffer.byteLength(text) > maxBytes;
 
 export const isLongKey = (key: string): boolean => exceeds(key, MAX_SHORT_KEY_BYTES);
+
+/** Whether a store with this key needs protocol 19. */
+export const isNewerKey = (key: string): boolean => key === LAYERS_KEY || isLongKey(key);
 
 interface KeyedItem {
   readonly key: string;

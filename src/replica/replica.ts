@@ -26,6 +26,7 @@ import {
   isFullMesh,
 } from './core/replica-core.ts';
 import { AntiEntropy } from './anti-entropy/anti-entropy.ts';
+import { ParsedSets } from '../model/consensus/parsed-sets.ts';
 import { IdempotencyTable } from './state/idempotency-table.ts';
 import { MAX_REMOVALS } from '../model/removal.ts';
 import type { LastSeenState } from './overlay/last-seen-state.ts';
@@ -438,6 +439,7 @@ function openCore(
     ),
     counters: createCounters(),
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
+    parsedSets: new ParsedSets(settings.parsedSetBytes),
     tables: new TableRegistry(),
     writerId,
     writerHistory: new WriterHistory(stored, writerId),

@@ -8,7 +8,7 @@ import { Replica, type ReplicaSettings } from '../replica/replica.ts';
 import type { CompactionResult } from '../contract/schemas/compaction.ts';
 import type { ClusterAccess } from './compaction.ts';
 import { MAX_RULE_INDEX_BYTES } from '../replica/erasure/rule-keeper.ts';
-import { processHeap } from './js-heap.ts';
+import { MAX_PARSED_SET_BYTES, processHeap } from './js-heap.ts';
 import type { ReplicaLoop } from './replica-loop.ts';
 import type { AdvertisedAddress } from '../net/advertised-address.ts';
 import { VERSION } from '../model/base/package-version.ts';
@@ -88,6 +88,7 @@ export function createReplica(
     // Cap idempotency records at 1/16 of the heap. Deletes also create idempotency records, so there must
     // still be room for the records when memory pressure is `critical`.
     idempotencyBytes: Math.min(config.limits.idempotencyBytes, Math.floor(processHeap.maxBytes / 16)),
+    parsedSetBytes: MAX_PARSED_SET_BYTES,
     ruleIndexBytes: Math.min(MAX_RULE_INDEX_BYTES, Math.floor(processHeap.maxBytes / 16)),
     cluster: config.cluster.name,
     peers: config.peers.filter((address) => !isDnsEntry(address)),

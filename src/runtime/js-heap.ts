@@ -100,3 +100,6 @@ export function findOldGenerationLimit(
   const youngBytes = YOUNG_SEMI_SPACES * readFlag('max-semi-space-size') * MIB;
   return Math.floor(Math.min(heapBytes - youngBytes, DEFAULT_OLD_SHARE * heapBytes));
 }
+
+/** The heap for the parsed sets of leader buckets. Reads have this much, and so have the writes of a leader. */
+export const MAX_PARSED_SET_BYTES = Math.floor(processHeap.maxBytes / 32);

@@ -1,7 +1,8 @@
 import type { Policy } from './policy.ts';
 import type { Stamp } from '../timestamp.ts';
 import { lww } from './lww.ts';
-import { RumeurError } from '../base/errors.ts';
+import { resolveLayers, supersedesInLog } from '../consensus/set-layers.ts';
+import { createAdmit } from './causal-merge.ts';
 
 /** The prefix of the bucket's internal keys, which store its voters, leader and locks. */
 export const RESERVED_PREFIX = '\u0000';
@@ -19,6 +20,8 @@ export const leader: Policy = {
   usesConsensus: true,
   hasBlindWrites: false,
   hasAmendments: false,
+  admit: createAdmit(supersedesInLog),
+  resolve: resolveLayers,
   // No earlier write can arrive later, and the timestamps are no times.
   erase: undefined,
   firstKey: FIRST_USER_KEY,
@@ -39,16 +42,3 @@ export function toIndexStamp(n: number, isLast: boolean): Stamp {
 }
 
 export const endsTransaction = (stamp: Stamp): boolean => stamp % 2n === 0n;
-
-/**
- * Parses the stored value of a set into its members. In a leader bucket, a set is an ordinary value that
- * contains an array of strings.
- * @throws RumeurError `VALUE_INVALID` for any other value
- */
-export function parseSetMembers(key: string, value = '[]'): string[] {
-  const elements: unknown = JSON.parse(value);
-  if (Array.isArray(elements) && elements.every((element) => typeof element === 'string')) return elements;
-  throw new RumeurError('VALUE_INVALID', `'${key}' is not a set: its value is not an array of strings`, {
-    hint: 'read it with "get", or delete it',
-  });
-}

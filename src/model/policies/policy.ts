@@ -42,7 +42,7 @@ export interface PolicyCapabilities {
   readonly mergesFields: boolean;
   /**
    * Returns a stored cell as readers must interpret it. A record becomes one entry with its merged object, TTL and
-   * tags. Other cells, and its own results, stay as they are.
+   * tags, and so does a set with its layers. Other cells, and its own results, stay as they are.
    */
   readonly resolve: (cell: Cell) => Cell;
   /** The lowest key that users can write. Lower keys are reserved. */

@@ -8,6 +8,7 @@ import type { BackupChunk } from '../../backup/format/read-backup.ts';
 import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.ts';
 import { highest } from '../../model/base/intervals.ts';
 import { type Cell, EMPTY_CELL, getCellKey } from '../../model/cell.ts';
+import { LAYERS_KEY } from '../../model/consensus/set-layers.ts';
 import { sealEntry } from '../../model/entry.ts';
 import { toCatalogEntry } from '../../model/placement/statements.ts';
 import { getPolicy } from '../../model/policies/get-policy.ts';
@@ -21,7 +22,9 @@ export const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: []
 function listRestoredCells({ bucket, cells }: BackupChunk): Cell[] {
   const policy = getPolicy(bucket.policy);
   return cells.filter((cell) => {
-    if (policy.isReserved?.(getCellKey(cell))) return false;
+    const key = getCellKey(cell);
+    // The sets keep their layers.
+    if (policy.isReserved?.(key)) return key === LAYERS_KEY;
     const isEphemeral = cell.some(({ meta }) => meta?.owner);
     return !isEphemeral;
   });

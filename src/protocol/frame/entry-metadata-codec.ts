@@ -29,6 +29,7 @@ const MAX_HOST_LENGTH = 64;
 /** A cause is `[writer id, first, last, time]`, and a version reference is `[stamp, writer id, seq]`. */
 const CAUSE_LENGTH = 4;
 const VERSION_REF_LENGTH = 3;
+const LAYER_LENGTH = 3;
 const EARLIER_TOTAL_LENGTH = 3;
 
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
@@ -49,6 +50,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   isThinned: (value) => value === true,
   pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
   deletes: (value) => typeof value === 'string',
+  layer: (value) => Array.isArray(value) && value.length === LAYER_LENGTH && value.every(isPositiveInteger),
 };
 const FIELDS = Object.entries(VALIDATORS);
 

@@ -9,6 +9,7 @@ import type { MemberRecord } from '../../protocol/member-records.ts';
 import type { BucketDigest } from '../../protocol/messages.ts';
 import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from './bucket-state.ts';
 import type { HybridClock } from './hybrid-clock.ts';
+import type { ParsedSets } from '../../model/consensus/parsed-sets.ts';
 import type { IdempotencyTable } from '../state/idempotency-table.ts';
 import type { PauseDetector } from './pause-detector.ts';
 import type { StoreView } from '../state/store-interface.ts';
@@ -47,6 +48,8 @@ export interface ReplicaOptions {
   readonly idempotencyBytes: number;
   /** Default: `MAX_RULE_INDEX_BYTES`. */
   readonly ruleIndexBytes?: number;
+  /** The heap for the sets that this peer has parsed as a leader. */
+  readonly parsedSetBytes?: number;
   /**
    * Whether other peers may rely on this peer's store: it outlives the process, and the peer is not temporary.
    * Only durable peers become members, and tombstone collection waits only for members (rule "GC consent" in
@@ -190,6 +193,7 @@ export interface ReplicaCore {
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;
   readonly idempotency: IdempotencyTable;
+  readonly parsedSets: ParsedSets;
   /** Components register their variable-size tables here, so that the metrics can report their sizes. */
   readonly tables: TableRegistry;
   /** The current writer id of this peer. Only `switchWriterId` changes it. */

@@ -54,6 +54,7 @@ import {
   type StoredKey,
   type Usage,
 } from './storage-area.ts';
+import { listMembers, resolveLayers } from '../../model/consensus/set-layers.ts';
 
 const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */
@@ -235,8 +236,8 @@ export class SubjectStorage {
   /** A count sees a set in a leader bucket as one key, so the cap applies to the members of each such set. */
   #overfillsLeaderSet({ args }: SubjectCall, bucket: BucketState): boolean {
     const [key, added] = args as [string, string[]];
-    const value = filterVisible(this.#reads.reader.cell(bucket, key), this.#clock).at(-1)?.value;
-    const stored = value?.startsWith('[') ? (JSON.parse(value) as unknown[]) : [];
+    const [set] = filterVisible(resolveLayers(this.#reads.reader.cell(bucket, key)), this.#clock);
+    const stored = set ? listMembers(set) : [];
     const { size } = new Set([...stored, ...added]);
     return size > stored.length && size > this.#cap.keys;
   }
@@ -290,7 +291,7 @@ export class SubjectStorage {
   }
 
   #measure(cell: Cell): Usage {
-    const visible = filterVisible(cell, this.#clock);
+    const visible = filterVisible(resolveLayers(cell), this.#clock);
     return {
       keys: visible.length > 0 ? 1 : 0,
       bytes: measureEntries(visible),

@@ -11,6 +11,7 @@ import { isPermanentChecksum, isTombstoneChecksum } from '../../model/entry-chec
 import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
 import { hasValue } from '../../model/ttl.ts';
 import type { Stamp } from '../../model/timestamp.ts';
+import { LayeredSet } from '../../model/consensus/set-layers.ts';
 import { RecordEntry } from '../../model/policies/resolve-record.ts';
 import { FrameEntry } from '../../protocol/frame/frame.ts';
 import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.ts';
@@ -265,7 +266,9 @@ function retainValue(old: Entry, key: string, at: number): StoredEntry {
     if (!pinsLargeFrame) return { entry, value: undefined, at };
   }
   const { writerId, seq, stamp } = old;
-  return { entry: { writerId, seq, stamp }, value: buildPreview(old), at };
+  // The preview of a large set would merge all its members after each change.
+  const value = old instanceof LayeredSet ? { preview: undefined, bytes: old.valueBytes } : buildPreview(old);
+  return { entry: { writerId, seq, stamp }, value, at };
 }
 
 function omitValue(old: Entry, at: number, deletedBy: StampedDot | undefined): StoredEntry {

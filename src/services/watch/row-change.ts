@@ -1,6 +1,7 @@
 import { sealEntry } from '../../model/entry.ts';
 import type { Removal } from '../../model/removal.ts';
 import { type Cell, hasPermanent } from '../../model/cell.ts';
+import { isBareLayer } from '../../model/consensus/set-layers.ts';
 import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.ts';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.ts';
 import { isSameDot } from '../../model/vector/dot.ts';
@@ -47,16 +48,19 @@ export function toRowChange(
   if (!key.startsWith(prefix)) return undefined;
   // Lower keys are reserved for the policy's own records.
   if (key < policy.firstKey) return undefined;
-  // An amendment may lose against the key's first entry, and a record may combine several writes. The change
+  // An amendment may lose against the key's first entry, and a record or a set may combine several writes. The change
   // then carries the version that a read returns.
   const firstEntry = cell[0] ?? entry;
-  const versionSource = policy.hasAmendments || policy.mergesFields ? firstEntry : entry;
+  const versionSource =
+    policy.hasAmendments || policy.mergesFields || policy.usesConsensus ? firstEntry : entry;
   // The objects below list their fields explicitly, because an object spread would take longer than the rest
   // of this function.
   const { version, timestamp } = formatWriteId(versionSource);
   const visible = readVisibleValue(policy, cell, now);
   if (!visible && getOwner(cell[0])) return { bucket, key, value: null, version, timestamp, ephemeral: true };
   if (!visible) return { bucket, key, value: null, version, timestamp };
+  // This peer is catching up. The arrival of the entries below the layer will be a change of its own.
+  if (policy.usesConsensus && isBareLayer(visible.entry)) return undefined;
   const { value, siblings, expiresAt } = visible;
   if (expiresAt < EPHEMERAL_EXPIRY) {
     return addMetadata({ bucket, key, value, version, timestamp, expiresAt }, policy, visible.entry);

@@ -4,7 +4,7 @@ import { ShardedMap } from '../../model/base/sharded-map.ts';
 import type { IndexRange } from '../../model/base/key-range.ts';
 import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
 import { type KeyTest, SortedKeys } from '../../model/base/sorted-keys.ts';
-import { isLongKey } from '../../protocol/protocol-18-limits.ts';
+import { isNewerKey } from '../../protocol/protocol-18-limits.ts';
 import { type FrameLocation, WriterFrames } from './writer-frames.ts';
 
 /** The slots of the current writes of a key. Most keys have exactly one. */
@@ -88,7 +88,7 @@ export class BucketIndex {
     this.#order?.add(key);
     this.#build?.changed.set(key, true);
     this.#slotBytes += KEY_BYTES + key.length;
-    if (isLongKey(key)) this.newerKeyCount++;
+    if (isNewerKey(key)) this.newerKeyCount++;
   }
 
   /** Removes a key that has no current writes left. */
@@ -98,7 +98,7 @@ export class BucketIndex {
     this.#order?.remove(key);
     this.#build?.changed.set(key, true);
     this.#slotBytes -= KEY_BYTES + key.length;
-    if (isLongKey(key)) this.newerKeyCount--;
+    if (isNewerKey(key)) this.newerKeyCount--;
   }
 
   /** Call it when a key that had only tombstones may have a value. */

@@ -1,8 +1,8 @@
-import { compareUtf8 } from '../../../model/base/compare-utf8.ts';
 import { RumeurError } from '../../../model/base/errors.ts';
 import type { Cell } from '../../../model/cell.ts';
 import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.ts';
-import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/leader-command-types.ts';
+import type { OpResultRow, LeaderOp } from '../../../model/consensus/leader-command-types.ts';
+import { LAYERS_KEY, listStoredEntries } from '../../../model/consensus/set-layers.ts';
 import { dotToText } from '../../../model/vector/dot.ts';
 import type { Entry } from '../../../model/entry.ts';
 import { toRecordId } from '../../../model/idempotency-record-keys.ts';
@@ -10,8 +10,9 @@ import { withWrittenAt, buildMeta } from '../../../model/entry-metadata.ts';
 import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.ts';
 import { checkPatchTarget } from '../../../model/patch.ts';
 import { patchEntry } from '../../../model/policies/lww.ts';
-import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.ts';
+import { FIRST_USER_KEY, leader, toIndexStamp } from '../../../model/policies/leader.ts';
 import { stampToText } from '../../../model/timestamp.ts';
+import { estimateSize } from '../../../protocol/atomic-batch-size.ts';
 import {
   fingerprintRequest,
   isFinalRejection,
@@ -20,7 +21,8 @@ import {
 import type { IdempotencyTable } from '../../state/idempotency-table.ts';
 import type { Turn } from '../../core/turn.ts';
 import { checkRecordable, findRecord, withRecord } from './leader-idempotency.ts';
-import type { PendingState } from './pending-state.ts';
+import { changeSetMembers } from './change-set-members.ts';
+import { addEntry, type PendingState } from './pending-state.ts';
 import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.ts';
 
 /** The change that an op makes to a key. Without a `value`, nothing is written. */
@@ -81,24 +83,25 @@ interface DryRun {
 /** Evaluates the ops in order without changing the pending state. Each op sees the writes of earlier ops. */
 export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: WallClock): DryRun {
   const entries: Entry[] = [];
-  const written = new Map<string, Entry>();
+  const written = new Map<string, Cell>();
   let bytesRead = 0;
   const outcomes = ops.map((op): OpOutcome => {
     if (op.key < FIRST_USER_KEY) throw createReservedKeyError();
     pending.locks.checkWritable(op.key);
-    const own = written.get(op.key);
-    const cell = own ? [own] : pending.get(turn, op.key);
+    const cell = written.get(op.key) ?? pending.get(turn, op.key);
     const visible = filterVisible(cell, now);
     if ('ifVersion' in op) checkPrecondition(visible, op);
     if ('patch' in op) checkPatchTarget(visible, op);
     // Limit the bytes read, so that a few small ops cannot make the leader rewrite large values many times.
     const readsStoredValue = !('value' in op);
-    if (readsStoredValue) bytesRead += visible[0]?.value?.length ?? 0;
+    if (readsStoredValue && visible[0]) bytesRead += estimateSize(visible[0]);
     if (bytesRead > MAX_TRANSACTION_BYTES) {
       throw createTooLargeError('transaction', bytesRead, MAX_TRANSACTION_BYTES);
     }
-    const { value, meta, sum } = computeChange(op, cell, visible[0]);
+    const { value, meta, sum } = computeChange(pending, op, cell, visible[0]);
     if (typeof value === 'string') pending.checkMemory(turn, op.key);
+    const isFirstLayer = meta?.layer !== undefined && pending.get(turn, LAYERS_KEY).length === 0;
+    if (isFirstLayer) entries.push(pending.createEntry(entries.length, LAYERS_KEY, { value: 'true' }));
     let entry: Entry | undefined;
     if (value !== undefined) {
       // A renewal is not a write of the value.
@@ -106,7 +109,7 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
       const datedMeta = value === null ? meta : withWrittenAt(meta, writtenAt);
       entry = pending.createEntry(entries.length, op.key, { value, meta: datedMeta });
       entries.push(entry);
-      written.set(op.key, entry);
+      written.set(op.key, leader.resolve(addEntry(cell.flatMap(listStoredEntries), entry)));
     }
     const expiresAt = 'increment' in op ? meta?.expiresAt : undefined;
     return { found: visible.length > 0, entry, sum, expiresAt };
@@ -135,9 +138,14 @@ function toWrittenRow(found: boolean, entry: Entry, lastIndex: number): OpResult
   return { found, version: dotToText(entry), timestamp: stampToText(stamp) };
 }
 
-function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): KeyChange {
+function computeChange(
+  pending: PendingState,
+  op: LeaderOp,
+  cell: Cell,
+  current: Entry | undefined,
+): KeyChange {
   if ('increment' in op) return applyIncrement(op, current);
-  if ('members' in op) return changeSetMembers(op, current);
+  if ('members' in op) return changeSetMembers(pending, op, current);
   if ('patch' in op) return patchEntry(op, current as Entry);
   if ('touch' in op) {
     if (!current) return {};
@@ -170,24 +178,6 @@ function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange 
       hint: 'set the key to an integer, or delete it',
     },
   );
-}
-
-function changeSetMembers(
-  { key, members, areIn: isAdd, expiresAt }: SetMembersOp,
-  current: Entry | undefined,
-): KeyChange {
-  const set = new Set(parseSetMembers(key, current?.value ?? undefined));
-  const before = set.size;
-  for (const element of members) {
-    if (isAdd) set.add(element);
-    else set.delete(element);
-  }
-  const sum = Math.abs(set.size - before);
-  if (sum === 0) return { sum };
-  if (set.size === 0) return { value: null, sum };
-  const sorted = [...set].sort(compareUtf8);
-  const meta = current ? current.meta : buildMeta(expiresAt);
-  return { value: JSON.stringify(sorted), meta, sum };
 }
 
 export const createReservedKeyError = (): RumeurError =>

@@ -1,14 +1,17 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.ts';
-import type { Cell } from '../../../model/cell.ts';
+import { type Cell, EMPTY_CELL } from '../../../model/cell.ts';
+import type { ParsedSet } from '../../../model/consensus/parsed-sets.ts';
+import { isBareLayer } from '../../../model/consensus/set-layers.ts';
 import { type Entry, sealEntry } from '../../../model/entry.ts';
-import { toIndexStamp } from '../../../model/policies/leader.ts';
+import { leader, toIndexStamp } from '../../../model/policies/leader.ts';
 import type { WriteContent } from '../../../model/policies/policy.ts';
 import type { Frame } from '../../../protocol/frame/frame.ts';
 import { buildFrames } from '../../../protocol/frame/frame-builder.ts';
 import { MAX_KEY_BYTES } from '../../../model/base/ids.ts';
 import { MAX_VALUE_BYTES } from '../../../model/base/stored-value.ts';
 import type { ReplicaCore } from '../../core/replica-core.ts';
+import { findOutdatedPeer } from '../../core/outdated-peers.ts';
 import { checkMemory } from '../../core/memory-pressure.ts';
 import type { Turn } from '../../core/turn.ts';
 import { MAX_TRANSACTION_BYTES, createTooLargeError, weighWrite } from '../limits.ts';
@@ -24,19 +27,33 @@ export class PendingState {
   /** The keys that prepared transactions lock. */
   readonly locks = new KeyLocks();
   readonly #log: RaftLog;
-  readonly #core: Pick<ReplicaCore, 'memory'>;
-  readonly #uncommitted = new Map<string, Entry>();
+  readonly #core: ReplicaCore;
+  readonly #uncommitted = new Map<string, Cell>();
   #unsent: Entry[] = [];
 
-  constructor(log: RaftLog, core: Pick<ReplicaCore, 'memory'>) {
+  constructor(log: RaftLog, core: ReplicaCore) {
     this.#core = core;
     this.#log = log;
     this.lastIndex = log.lastIndex;
   }
 
+  /** Returns the resolved entry of a key, if it has one. */
   get(turn: Turn, key: string): Cell {
-    const entry = this.#uncommitted.get(key);
-    return entry ? [entry] : turn.get(this.#log.bucket, key);
+    const uncommitted = this.#uncommitted.get(key) ?? EMPTY_CELL;
+    const [lowest] = uncommitted;
+    const needsStored = !lowest || isBareLayer(lowest);
+    const stored = needsStored ? turn.get(this.#log.bucket, key) : EMPTY_CELL;
+    return leader.resolve(uncommitted.reduce(addEntry, stored));
+  }
+
+  /** @param current the resolved value of a key @throws RumeurError `VALUE_INVALID`, `TOO_LARGE` */
+  parseSet(current: Entry | undefined): ParsedSet {
+    return this.#core.parsedSets.read(this.#log.bucket.name, current);
+  }
+
+  /** A peer with protocol 18 would take a layer for the value of its key. */
+  get mayWriteLayers(): boolean {
+    return findOutdatedPeer(this.#core) === undefined;
   }
 
   /** Checks that the leader has enough memory to write this key. @throws RumeurError `MEMORY_FULL` */
@@ -76,7 +93,7 @@ export class PendingState {
       if (batch) entry = { ...entry, batch };
       const isLast = entry.seq === this.lastIndex;
       if (isLast) entry = { ...entry, stamp: toIndexStamp(entry.seq, isLast) };
-      this.#uncommitted.set(entry.key, entry);
+      this.#uncommitted.set(entry.key, addEntry(this.#uncommitted.get(entry.key) ?? EMPTY_CELL, entry));
       this.#unsent.push(entry);
     }
   }
@@ -100,11 +117,14 @@ export class PendingState {
   removeCommitted(frame: Frame): void {
     for (const key of frame.keys()) {
       // A later write of the same key stays pending.
-      const latest = this.#uncommitted.get(key);
+      const latest = this.#uncommitted.get(key)?.at(-1);
       if (latest && latest.seq <= frame.last) this.#uncommitted.delete(key);
     }
   }
 }
+
+/** Returns the stored entries of a key after a write. */
+export const addEntry = (cell: Cell, entry: Entry): Cell => leader.admit(cell, entry) ?? cell;
 
 /**
  * Validates an entry and returns its estimated size. An invalid entry must not reach the log, because the

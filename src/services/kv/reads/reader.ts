@@ -12,7 +12,8 @@ import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotenc
 import { type ReadClock, filterVisible, freezeClock, getExpiry } from '../../../model/ttl.ts';
 import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.ts';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.ts';
-import { parseSetMembers } from '../../../model/policies/leader.ts';
+import { hasMember, measureSet, type ParsedSet, ParsedSets } from '../../../model/consensus/parsed-sets.ts';
+import { listMembers, resolveLayers } from '../../../model/consensus/set-layers.ts';
 import type { BucketState } from '../../../replica/core/bucket-state.ts';
 import { FrameUpdate } from '../../../replica/core/frame-update.ts';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.ts';
@@ -45,7 +46,7 @@ import type {
 } from '../../../contract/types/rows.ts';
 import type { KeySize } from '../../../contract/schemas/kv-replies.ts';
 import { type MaybePromise, andThen } from '../../../plumbing/async/maybe-promise.ts';
-import { ParsedSets } from './parsed-sets.ts';
+import { MAX_PARSED_SET_BYTES } from '../../../runtime/js-heap.ts';
 import { countCells, type CountSlice, type CountTask, RunningCounts } from './running-counts.ts';
 import { hasTag } from '../tags/tag-index.ts';
 import { findMemberPrefix, SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.ts';
@@ -67,7 +68,7 @@ type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
 /** Reads the store, and interprets each key's entries according to the bucket's policy. */
 export class Reader {
-  readonly parsedSets = new ParsedSets();
+  readonly parsedSets = new ParsedSets(MAX_PARSED_SET_BYTES);
   readonly setSizes = new SetSizes();
   readonly #view: StoreView;
   readonly #sets = new SetReader((bucket, range) => this.#readRange(bucket.name, range));
@@ -354,10 +355,10 @@ export class Reader {
     }
     const { after, limit } = range;
     const page = new PageBuilder<string>(limit, Infinity);
-    // In a leader bucket, a set is stored as an ordinary array. A client may have written that array
-    // directly, so sort it and remove duplicates.
-    const sorted = this.#parseSet(bucket, key).sort(compareUtf8);
-    for (const element of new Set(sorted)) {
+    const set = this.#findLeaderSet(bucket, key);
+    if (!set) return page.lastPage;
+    this.#chargeParsing(set);
+    for (const element of listMembers(set)) {
       if (after !== undefined && compareUtf8(element, after) <= 0) continue;
       const hasRoom = page.add(element, element, 0);
       if (!hasRoom) return page.partialPage;
@@ -365,28 +366,27 @@ export class Reader {
     return page.lastPage;
   }
 
-  #parseSet(bucket: BucketState, key: string): string[] {
-    const stored = this.#readVisible(bucket, key);
-    // `#readVisible` has charged the size once.
-    this.#budget?.spend((SET_VALUE_COST - 1) * (stored?.value.length ?? 0));
-    return parseSetMembers(key, stored?.value);
+  /** Returns the resolved entry of a key in a leader bucket, and reads no value. */
+  #findLeaderSet(bucket: BucketState, key: string): Entry | undefined {
+    const visible = readVisibleMetadata(bucket.policy, this.cell(bucket, key), this.#now);
+    if (!visible) this.#checkComplete();
+    return visible?.entry;
   }
 
-  /** Returns the members of a set that is stored as one value. Each version is parsed once. */
-  #readParsedSet(bucket: BucketState, key: string): ReadonlySet<string> {
-    const position = this.has(bucket, key) ? this.#findCachePosition(bucket, key) : undefined;
-    if (position === undefined) return new Set(this.#parseSet(bucket, key));
-    const id = `${bucket.name} ${key}`;
-    const cached = this.parsedSets.get(id, position);
-    if (cached) return cached;
-    const members = new Set(this.#parseSet(bucket, key));
-    this.parsedSets.set(id, position, members);
-    return members;
+  #chargeParsing(entry: Entry): void {
+    this.#budget?.spend(SET_VALUE_COST * measureValue(entry));
+  }
+
+  #parseSet({ name }: BucketState, set: Entry | undefined): ParsedSet {
+    return this.parsedSets.read(name, set, (entry) => this.#chargeParsing(entry));
   }
 
   /** The bucket must have the policy `set` or `leader`. */
   hasMember(bucket: BucketState, key: string, member: string): boolean {
-    if (!bucket.policy.storesSetMembers) return this.#readParsedSet(bucket, key).has(member);
+    if (!bucket.policy.storesSetMembers) {
+      const set = this.#findLeaderSet(bucket, key);
+      return hasMember(this.#parseSet(bucket, set), member);
+    }
     const prefix = findMemberPrefix(key);
     const isMember = prefix !== undefined && this.#hasPermanent(bucket.name, prefix + member);
     if (!isMember) this.#checkComplete();
@@ -400,7 +400,10 @@ export class Reader {
 
   /** The bucket must have the policy `set` or `leader`. */
   countMembers(bucket: BucketState, key: string): MaybePromise<number> {
-    if (!bucket.policy.storesSetMembers) return this.#readParsedSet(bucket, key).size;
+    if (!bucket.policy.storesSetMembers) {
+      const set = this.#findLeaderSet(bucket, key);
+      return measureSet(set, this.#parseSet(bucket, set)).count;
+    }
     const prefix = findMemberPrefix(key);
     if (prefix === undefined) return 0;
     const countSlice = (rest: IndexRange) => countCells(this.#readRange(bucket.name, rest), hasPermanent);
@@ -463,7 +466,7 @@ export class Reader {
   measure(bucket: BucketState, key: string, after?: string): KeySize {
     this.#checkComplete();
     if (bucket.policy.storesSetMembers) return this.#sets.measure(bucket, key, after);
-    const visible = filterVisible(this.cell(bucket, key), this.#now);
+    const visible = filterVisible(resolveLayers(this.cell(bucket, key)), this.#now);
     return { key, bytes: measureCell(visible) };
   }
 
@@ -474,7 +477,7 @@ export class Reader {
     const page = new PageBuilder<KeySize>(range.limit, range.maxBytes ?? Infinity);
     for (const cell of this.#readRange(bucket.name, { ...range, from: firstKey })) {
       const key = getCellKey(cell);
-      const bytes = measureCell(filterVisible(cell, this.#now));
+      const bytes = measureCell(filterVisible(resolveLayers(cell), this.#now));
       const hasRoom = bytes > 0 ? page.add({ key, bytes }, key, key.length) : page.skip(key);
       if (!hasRoom) return page.partialPage;
     }

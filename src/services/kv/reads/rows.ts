@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { Cell } from '../../../model/cell.ts';
+import { LayeredSet } from '../../../model/consensus/set-layers.ts';
 import type { Entry } from '../../../model/entry.ts';
 import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.ts';
 import { FrameEntry } from '../../../protocol/frame/frame.ts';
@@ -74,7 +75,9 @@ export function measureOversizedValue(
 type KeyAndValue = Pick<RawPutOp, 'key' | 'value'>;
 
 export const measureValue = (entry: KeyAndValue): number =>
-  entry instanceof FrameEntry ? entry.valueBytes : measureValueBytes(entry.value ?? '');
+  entry instanceof FrameEntry || entry instanceof LayeredSet
+    ? entry.valueBytes
+    : measureValueBytes(entry.value ?? '');
 
 /** Returns the size of the keys and values in bytes, without reading a value from the disk. */
 export const measureEntries = (entries: readonly KeyAndValue[]): number =>
