@@ -228,7 +228,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'getMany',
-    summary: 'reads up to 1,000 values from one consistent state',
+    summary: 'reads up to 25,000 values from one consistent state',
     args: [KEYS],
     options: pickOptions('bucket', 'raw', 'consistency'),
     output: ({ reply, valueFields }) =>
@@ -252,7 +252,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'setMany',
-    summary: 'writes up to 1,000 values in one commit',
+    summary: 'writes up to 25,000 values in one commit',
     args: [PAIRS],
     options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
     output: ({ reply, count, written, ackedBy }) =>
@@ -264,7 +264,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'batch',
-    summary: 'writes and deletes up to 1,000 keys atomically, in one commit',
+    summary: 'writes and deletes up to 25,000 keys atomically, in one commit',
     args: [CHANGES],
     options: { ...pickOptions('bucket', 'raw'), ...COMMIT_OPTIONS },
     output: ({ reply, count, changed, ackedBy }) =>
