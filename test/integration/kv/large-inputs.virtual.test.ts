@@ -22,7 +22,7 @@ let client: Database;
 beforeAll(async () => {
   const ports = await findFreePorts(2);
   const buckets = {
-    leader: { policy: 'leader', voters: ports },
+    leader: { policy: 'leader', voters: ports.slice(1) },
     placed: { on: ['role=holder'] },
     records: { policy: 'record' },
     sets: { policy: 'set' },

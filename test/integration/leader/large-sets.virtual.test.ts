@@ -13,7 +13,6 @@ import { findFreePorts } from '../../tools/ports.ts';
 import { createRandom } from '../../tools/seeds.ts';
 import { cli } from '../../tools/test-peer.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
-import { openVoters, waitForLeader } from '../../tools/voters.ts';
 
 useVirtualTime();
 
@@ -55,9 +54,12 @@ test('a change of one member neither writes nor reads the others', async () => {
 });
 
 test('every read, a watch and a snapshot agree with a model, also with many changes in flight', async () => {
-  const peers = await openVoters(fixture);
-  const leader = await waitForLeader(peers);
-  const follower = peers.find((peer) => peer !== leader) as Peer;
+  // With one voter, the leader cannot change during the test.
+  const [port = 0] = await findFreePorts(1);
+  const buckets = { default: { policy: 'leader', voters: [port] } } as const;
+  const leader = await fixture.open('leader', { port, buckets });
+  const follower = await fixture.open('follower', { peers: [port], buckets });
+  await Promise.all([leader.whenReady(), follower.whenReady()]);
   const random = createRandom();
   const model = new Set(listMembers(1000));
   // A client may write the array itself, in any order and with duplicates.
@@ -145,7 +147,7 @@ test('a voter that has missed changes catches up, and its feed reports the whole
   const open = (i: number) => fixture.open(`peer${i}`, { ...config, port: ports[i] });
   const [first, , late] = await Promise.all([open(0), open(1), open(2)]);
   await Promise.all([first.whenReady(), late.whenReady()]);
-  await first.sadd('set', listMembers(1000));
+  await eventuallyPasses('a leader takes the set', () => first.sadd('set', listMembers(1000)));
   await late.has('set');
   await late.close();
   for (const count of [4000, 500, 50, 1]) {
