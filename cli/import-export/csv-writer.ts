@@ -66,9 +66,9 @@ class Columns {
     this.#file = file;
   }
 
-  /** Without types, every cell returns as a string. */
+  /** Without types, every cell returns as a string, except an empty one in a column without a name. */
   get #needsTypes(): boolean {
-    return !this.#hasOnlyText || this.#fewestFields < this.#byName.size;
+    return !this.#hasOnlyText || this.#fewestFields < this.#byName.size || this.#byName.has('');
   }
 
   listNames(): string[] {
