@@ -13,7 +13,7 @@ const ALLOWED = [
   ...['watch', 'unwatch', 'publish', 'subscribe', 'unsubscribe'],
 ];
 const REVIEWED_OPTIONS = [
-  ...['max', 'clamp', 'remove', 'base'],
+  ...['max', 'clamp', 'remove', 'base', 'skipShards'],
   ...['bucket', 'raw', 'siblings', 'consistency', 'since', 'purpose', 'conflicts', 'maxValueBytes'],
   ...[
     'prefix',
