@@ -1,5 +1,6 @@
 import { LockAcquisition } from '../../src/client/locks/lock-acquisition.ts';
 import type { LockClient } from '../../src/client/locks/lock-client.ts';
+import { SleepDetector } from '../../src/client/locks/sleep-detector.ts';
 import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.ts';
 import { type CommandModule, getArgument, getRestArguments, parseDurationOption } from '../command.ts';
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.ts';
@@ -87,6 +88,7 @@ const createLockClient = (
   name: string,
   { bucket, timeoutMs }: GlobalOptions,
 ): LockClient => ({
+  sleepDetector: new SleepDetector(),
   retryMs: timeoutMs,
   warn: ({ message, hint }) => printDiagnostic(hint === undefined ? message : `${message}: ${hint}`),
   async lock(request) {

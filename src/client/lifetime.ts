@@ -4,6 +4,7 @@ import { RumeurError } from '../model/base/errors.ts';
 import type { SessionState } from '../model/base/sessions/session-state.ts';
 import { ConditionVariable } from '../plumbing/async/condition-variable.ts';
 import { CLOSE_GRACE_MS } from './client-limits.ts';
+import { SleepDetector } from './locks/sleep-detector.ts';
 import type { CallOrder } from '../contract/operations/call-order.ts';
 
 /** `close` counts its wait in steps, so that a pause of this process counts as one step at most. */
@@ -33,6 +34,7 @@ export class Lifetime {
   readonly onWarning: (warning: RumeurError) => void;
   /** Orders the calls of the keys that a composed call, such as `take`, is using. The first one creates it. */
   composedOrder: CallOrder | undefined;
+  readonly sleepDetector = new SleepDetector();
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
   readonly #flushes = new Set<() => void>();

@@ -2,7 +2,6 @@ import { toRumeurError } from '../../model/base/errors.ts';
 import { lockLostError, retryWhile } from '../../contract/lock-retry.ts';
 import { MAX_TIMER_MS } from '../../contract/limits.ts';
 import type { LockClient } from './lock-client.ts';
-import { onLateTimers } from './sleep-detector.ts';
 import { startStopwatch, type Stopwatch } from './stopwatch.ts';
 
 interface HeldLock {
@@ -43,7 +42,7 @@ export class Lease {
   /** The age at which the lock counts as lost, in milliseconds. */
   readonly #lostAt: number;
   readonly #lost = new AbortController();
-  readonly #stopListening = onLateTimers(() => this.#check());
+  readonly #stopListening: () => void;
   #age: Stopwatch;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isRenewing = false;
@@ -59,6 +58,7 @@ export class Lease {
     this.#client = client;
     this.#lock = lock;
     this.#age = age;
+    this.#stopListening = client.sleepDetector.listen(() => this.#check());
     checkBeforeReads(this.#lost.signal, () => this.#checkExpiry());
     this.#check();
   }

@@ -1,5 +1,6 @@
 import type { LockMode } from '../../contract/types/locks.ts';
 import type { RumeurError } from '../../model/base/errors.ts';
+import type { SleepDetector } from './sleep-detector.ts';
 
 interface LockRequest {
   /** Identifies the holder. A request may be repeated under the same id. */
@@ -16,6 +17,8 @@ interface LockRequest {
 export interface LockClient {
   /** How long to keep retrying a request that has no timeout of its own, in milliseconds. */
   readonly retryMs: number;
+  /** All locks of a database share it. */
+  readonly sleepDetector: SleepDetector;
   /** Returns the fencing token. @throws `LOCKED` after `timeoutMs` */
   lock(request: LockRequest): Promise<number>;
   /** @throws `LOCK_LOST` */

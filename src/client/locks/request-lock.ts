@@ -38,6 +38,7 @@ export async function requestLock(
   const peerOptions = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
   const client: LockClient = {
     retryMs: RETRY_MS,
+    sleepDetector: lifetime.root.sleepDetector,
     warn: (warning) => lifetime.onWarning(warning),
     lock: (request) =>
       guard

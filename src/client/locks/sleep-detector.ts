@@ -4,28 +4,27 @@ const CHECK_INTERVAL_MS = 250;
 /** A timer that is later than this may have stood still. */
 const MAX_LATENESS_MS = 50;
 
-const listeners = new Set<() => void>();
-let timer: ReturnType<typeof setTimeout> | undefined;
+/** Notices when the clocks move further than the timers, as they do while the machine sleeps. One timer serves all listeners. */
+export class SleepDetector {
+  readonly #listeners = new Set<() => void>();
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
-/**
- * Calls `listener` after the clocks have moved further than the timers, as they do while the machine sleeps. One timer
- * serves all listeners.
- * @returns a function that removes the listener
- */
-export function onLateTimers(listener: () => void): () => void {
-  if (listeners.size === 0) scheduleCheck();
-  listeners.add(listener);
-  return () => {
-    listeners.delete(listener);
-    if (listeners.size === 0) clearTimeout(timer);
-  };
-}
+  /** @returns a function that removes the listener */
+  listen(listener: () => void): () => void {
+    if (this.#listeners.size === 0) this.#scheduleCheck();
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) clearTimeout(this.#timer);
+    };
+  }
 
-function scheduleCheck(): void {
-  const elapsed = startStopwatch();
-  timer = setTimeout(() => {
-    scheduleCheck();
-    if (elapsed() <= CHECK_INTERVAL_MS + MAX_LATENESS_MS) return;
-    for (const listener of listeners) listener();
-  }, CHECK_INTERVAL_MS);
+  #scheduleCheck(): void {
+    const elapsed = startStopwatch();
+    this.#timer = setTimeout(() => {
+      this.#scheduleCheck();
+      if (elapsed() <= CHECK_INTERVAL_MS + MAX_LATENESS_MS) return;
+      for (const listener of this.#listeners) listener();
+    }, CHECK_INTERVAL_MS);
+  }
 }

@@ -1,9 +1,17 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { Lease } from '../../../src/client/locks/lease.ts';
+import { SleepDetector } from '../../../src/client/locks/sleep-detector.ts';
 
 const TTL_MS = 3000;
 const reply = () => Promise.resolve(1);
-const client = { warn: () => undefined, retryMs: 0, lock: reply, renew: reply, unlock: reply };
+const client = {
+  warn: () => undefined,
+  retryMs: 0,
+  sleepDetector: new SleepDetector(),
+  lock: reply,
+  renew: reply,
+  unlock: reply,
+};
 
 describe('a signal that was taken before the event loop was blocked for a whole TTL', () => {
   let lease: Lease;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { Lease } from '../../../src/client/locks/lease.ts';
+import { SleepDetector } from '../../../src/client/locks/sleep-detector.ts';
 import { startStopwatch } from '../../../src/client/locks/stopwatch.ts';
 import { useVirtualTime } from '../../tools/virtual/use-virtual-time.ts';
 
@@ -8,7 +9,14 @@ useVirtualTime();
 
 const TTL_MS = 30_000;
 const reply = () => Promise.resolve(1);
-const client = { warn: () => undefined, retryMs: 0, lock: reply, renew: reply, unlock: reply };
+const client = {
+  warn: () => undefined,
+  retryMs: 0,
+  sleepDetector: new SleepDetector(),
+  lock: reply,
+  renew: reply,
+  unlock: reply,
+};
 
 let lease: Lease;
 afterEach(() => {
