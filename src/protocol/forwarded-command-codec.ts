@@ -3,13 +3,12 @@ import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.ts';
 import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.ts';
 import type { OpResultRow, LeaderCommand, CommandResult } from '../model/consensus/leader-command-types.ts';
-import { MAX_LIST, MAX_TAGS } from '../model/base/list-limits.ts';
+import { MAX_LIST, MAX_TAGS, MAX_TRANSACTION_ITEMS } from '../model/base/list-limits.ts';
 import type { LockMode } from '../model/consensus/lock-info.ts';
 import { isStoredName } from '../model/placement/stored-names.ts';
 import {
   MAX_PREPARE_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
-  MAX_TRANSACTION_ITEMS,
   REJECTION_CODES,
   type TransactionCommand,
   type TransactionHeader,

@@ -1,7 +1,7 @@
 /** The read set and the write buffer of one run of a `transaction` callback. */
 import { describeType } from '../../plumbing/describe-type.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../model/base/list-limits.ts';
 import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.ts';
-import { MAX_TRANSACTION_ITEMS } from '../../model/transactions/transaction-types.ts';
 import type { Transaction } from '../../contract/types/transaction-builders.ts';
 import { invalidArgument, RumeurError } from '../../model/base/errors.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';

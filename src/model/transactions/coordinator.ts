@@ -1,5 +1,6 @@
 /* The coordinator of two-phase commit. The rules in comments are those of docs/internals/consensus.md. */
 import { RumeurError } from '../base/errors.ts';
+import { MAX_TRANSACTION_ITEMS } from '../base/list-limits.ts';
 import type { BucketName } from '../base/ids.ts';
 import { NO_TTL } from '../base/time-units.ts';
 import type { OpResultRow } from '../consensus/op-result-row.ts';
@@ -8,7 +9,6 @@ import { toUserName } from '../placement/stored-names.ts';
 import {
   type InBucket,
   MAX_TRANSACTION_BUCKETS,
-  MAX_TRANSACTION_ITEMS,
   type StepMachine,
   type StepReply,
   type StepResult,

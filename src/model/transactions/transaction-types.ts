@@ -4,8 +4,6 @@ import type { BucketName } from '../base/ids.ts';
 import type { OpResultRow } from '../consensus/op-result-row.ts';
 import type { Bounds, PatchOp } from '../write-op.ts';
 
-/** The protocol's limit on checks, and separately on ops. The `txn` operation also limits their sum. */
-export const MAX_TRANSACTION_ITEMS = 1000;
 export const MAX_TRANSACTION_BUCKETS = 16;
 /** The longest time for which one `pause` command stops new prepares, in milliseconds. */
 export const MAX_PREPARE_PAUSE_MS = 8000;

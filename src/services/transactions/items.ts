@@ -1,8 +1,8 @@
 /** The argument of `txn`. It is one flat list, so that the transports treat it like a batch. */
 import * as z from 'zod';
 import { quote } from '../../plumbing/did-you-mean.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../model/base/list-limits.ts';
 import { checkItem, parseList } from '../../contract/key-value-validation.ts';
-import { MAX_TRANSACTION_ITEMS } from '../../model/transactions/transaction-types.ts';
 import {
   type Argument,
   checkOption,

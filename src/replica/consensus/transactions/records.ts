@@ -1,10 +1,10 @@
 /* The records that transactions keep in a leader bucket. See docs/internals/consensus.md. */
 import * as z from 'zod';
 import { createReadTest, type ReadSet } from '../../../model/base/key-range.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../../model/base/list-limits.ts';
 import { isInternalRecordKey } from '../../../model/idempotency-record-keys.ts';
 import { RESERVED_PREFIX } from '../../../model/policies/leader.ts';
 import {
-  MAX_TRANSACTION_ITEMS,
   type PendingTransaction,
   type TransactionHeader,
 } from '../../../model/transactions/transaction-types.ts';

@@ -1,6 +1,6 @@
 import QuickLRU from 'quick-lru';
 import { RumeurError } from '../../../model/base/errors.ts';
-import { MAX_TRANSACTION_ITEMS } from '../../../model/transactions/transaction-types.ts';
+import { MAX_TRANSACTION_ITEMS } from '../../../model/base/list-limits.ts';
 import type { Turn } from '../../core/turn.ts';
 import type { PendingState } from '../proposals/pending-state.ts';
 
