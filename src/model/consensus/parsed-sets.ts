@@ -8,7 +8,7 @@ const ENTRY_BYTES = 300;
 const MEMBER_BYTES = 56;
 
 /** The array of a set, or one of its layers. */
-export interface ParsedEntry {
+interface ParsedEntry {
   readonly seq: number;
   readonly check: number;
   readonly memberships: Memberships;

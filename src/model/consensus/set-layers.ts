@@ -16,7 +16,7 @@ import type { Stamp } from '../timestamp.ts';
 /** The key that a leader writes with the first layer of its bucket. Release 0.1.0 would take a layer for a value. */
 export const LAYERS_KEY = '\u0000set-layers';
 /** A parsed set takes far more of the heap than its text. */
-export const MAX_LEADER_SET_MEMBERS = 250_000;
+const MAX_LEADER_SET_MEMBERS = 250_000;
 
 /** Whether an entry puts each of its members into the set, or takes it out. */
 export type Memberships = ReadonlyMap<string, boolean>;

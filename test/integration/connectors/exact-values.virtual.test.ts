@@ -64,7 +64,7 @@ test('a sink of the user receives the exact text when a dead letter is retried',
 
 test('a bucket of the same peer applies its limits to the text', async () => {
   await writeSource();
-  fixture.run({ transform: () => ({ value: 'x'.repeat(2 ** 22) }) });
+  fixture.run({ transform: () => ({ value: 'x'.repeat(2 ** 23) }) });
   const deadLetter = await waitForDeadLetter();
   expect(deadLetter?.error.code).toBe('RECORD_REJECTED');
 });
