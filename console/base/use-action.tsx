@@ -112,7 +112,7 @@ export function ErrorMessage({ error, title, children }: ErrorProps): VNode | nu
   );
 }
 
-/** Stands in for data that has not loaded. */
+/** Is shown instead of data that has not loaded. */
 export const Pending = ({ error }: Pick<ErrorProps, 'error'>): VNode =>
   error ? <ErrorMessage error={error} /> : <p class="soft">Loading…</p>;
 
@@ -122,7 +122,7 @@ const LoginLink = (): VNode => (
   </a>
 );
 
-/** Stands in for the controls that the caller's grants do not allow. */
+/** Is shown instead of the controls that the caller's grants do not allow. */
 export const NotAllowed = ({ to }: { readonly to: string }): VNode => (
   <p class="soft not-allowed">
     You have no permission to {to}. {getLoginProof() === undefined && <LoginLink />}

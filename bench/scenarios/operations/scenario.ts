@@ -16,7 +16,7 @@ interface Side {
   readonly variant: Variant;
   readonly system: RunningSystem;
   readonly caller: Caller;
-  /** A rival stands beside all rows of its case. */
+  /** All rows of a case are compared with the same rival. */
   readonly figures: readonly string[];
 }
 

@@ -1,7 +1,7 @@
 import { startStopwatch } from './stopwatch.ts';
 
 const CHECK_INTERVAL_MS = 250;
-/** A timer that is later than this may have stood still. */
+/** If the timer is later than this, the machine may have slept. */
 const MAX_LATENESS_MS = 50;
 
 /** Notices when the clocks move further than the timers, as they do while the machine sleeps. One timer serves all listeners. */
