@@ -383,7 +383,8 @@ export class Frame {
   readValueBytes(i: number, start: number, end: number, check?: number): Buffer {
     if (this.#bytes !== undefined) return this.#bytes.subarray(this.#valuesAt + start, this.#valuesAt + end);
     const source = this.#source as FrameSource;
-    const value = source.read(this.#at + this.#valuesAt + start, end - start);
+    const at = this.#at + this.#valuesAt + start;
+    const value = source.scan?.(at, end - start) ?? source.read(at, end - start);
     const actual = computeChecksum(value, this.context(i), this.meta(i));
     const expected = check ?? this.check(i);
     if (actual !== expected) source.reportCorruption(`the value of ${this.writerId}.${this.seq(i)}`);

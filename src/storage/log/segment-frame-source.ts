@@ -13,13 +13,13 @@ export function parseSegmentNumber(name: string): number | undefined {
   return found ? Number(found[1]) : undefined;
 }
 
-/** How much a scan of small frames reads at once. */
+/** How much a scan of small frames or values reads at once. */
 const READ_AHEAD_BYTES = 2 ** 14;
-/** A scan reads ahead after this many adjacent frames, so that random reads stay short. */
+/** A scan reads ahead after this many adjacent reads, so that random reads stay short. */
 const MIN_ADJACENT_READS = 4;
 
 interface Scan {
-  readonly source: SegmentFrameSource;
+  source: SegmentFrameSource | undefined;
   start: number;
   end: number;
   adjacentReads: number;
@@ -28,6 +28,8 @@ interface Scan {
 
 /** The position of the latest scan in each store. One for each source would take too much memory. */
 const lastScans = new WeakMap<FileSystem, Scan>();
+
+const createScan = (): Scan => ({ source: undefined, start: 0, end: 0, adjacentReads: 0, buffer: undefined });
 
 /** Reads the bytes of frames from one segment. A read error makes the store fail. */
 export class SegmentFrameSource implements FrameSource {
@@ -47,18 +49,20 @@ export class SegmentFrameSource implements FrameSource {
     return bytes;
   }
 
-  /** Each past writer has its own small frames, and a system call for each would dominate a delta. */
+  /** A system call for each value would dominate a listing, and one for each small frame a delta. */
   scan(at: number, length: number): Buffer {
     const end = at + length;
-    const scan = lastScans.get(this.#fs);
-    const isRising = scan?.end === at;
-    const isAdjacent = isRising || scan?.start === end;
-    if (scan?.source !== this || !isAdjacent || length > READ_AHEAD_BYTES / 2) {
-      lastScans.set(this.#fs, { source: this, start: at, end, adjacentReads: 0, buffer: undefined });
-      return this.read(at, length);
-    }
+    const scan = lastScans.getOrInsertComputed(this.#fs, createScan);
+    const isRising = scan.end === at;
+    const isAdjacent = scan.source === this && (isRising || scan.start === end);
+    scan.source = this;
     scan.start = at;
     scan.end = end;
+    if (!isAdjacent || length > READ_AHEAD_BYTES / 2) {
+      scan.adjacentReads = 0;
+      scan.buffer = undefined;
+      return this.read(at, length);
+    }
     scan.adjacentReads++;
     if (scan.adjacentReads < MIN_ADJACENT_READS) return this.read(at, length);
     const buffered = readBuffered(scan);
