@@ -113,12 +113,14 @@ function decodeChange(
 
 type ListedRow<N extends ListingName> = ValueOf<N, 'stored'>[number];
 
-/** The name of the writer (`by`) is not part of a `KeyValue`. */
+/** Only this call has the row. Changing it is several times faster than a copy. */
 function decodeEntry<T>(
   schema: BucketSchema | undefined,
-  { by: _by, ...row }: ListedRow<'entries'>,
+  row: ListedRow<'entries'>,
 ): MaybePromise<KeyValue<T>> {
-  const entry: Mutable<KeyValue<unknown>> = row;
+  const entry: Mutable<KeyValue<unknown> & Pick<typeof row, 'by'>> = row;
+  // The name of the writer is not part of a `KeyValue`.
+  delete entry.by;
   return andThen(decode(schema, row.key, row.value), (value) => {
     entry.value = value;
     return entry as KeyValue<T>;

@@ -1,30 +1,40 @@
 import type { PeerId, WriterId } from '../../model/base/ids.ts';
-import { type Stamp, STAMP_ZERO } from '../../model/timestamp.ts';
+import { STAMP_ZERO, stampToText } from '../../model/timestamp.ts';
 import { isEvicted, type MemberRecord } from '../../protocol/member-records.ts';
 import type { ReplicaCore } from '../../replica/core/replica-core.ts';
 
+/** A peer that has held a writer id, and the timestamps of its writes as text. */
+interface Holder {
+  readonly peer: { readonly id: PeerId; readonly name: string };
+  readonly after: string;
+  readonly upTo: string | undefined;
+}
+
 /**
  * Returns a function that finds the author of a write by its timestamp, because several peers may have held
- * the writer id in turn. The result is `null` unless the author is this peer or a recorded member.
+ * the writer id in turn. The result is `null` unless the author is this peer or a recorded member. The timestamp
+ * is text, which sorts like the number, so that a listing need not parse each one.
  */
 export function createAuthorLookup(
   core: ReplicaCore,
   writerId: WriterId,
-): (stamp: Stamp) => { id: PeerId; name: string } | null {
-  const holders = [...core.members.all()].filter(({ writerIds }) => writerIds.includes(writerId));
-  return (stamp) => {
-    const isOwn = writerId === core.writerId && isAfterLoan(core.writerHistory.borrowedUpTo, stamp);
-    if (isOwn) return { id: core.self.peer, name: core.options.name };
-    const author = holders.find((record) => wasHolderAt(record, stamp));
-    return author ? { id: author.peer, name: author.name } : null;
-  };
+): (timestamp: string) => Holder['peer'] | null {
+  const records = [...core.members.all()].filter(({ writerIds }) => writerIds.includes(writerId));
+  const holders = records.map(toHolder);
+  if (writerId === core.writerId) {
+    const peer = { id: core.self.peer, name: core.options.name };
+    const after = stampToText(core.writerHistory.borrowedUpTo ?? STAMP_ZERO);
+    holders.unshift({ peer, after, upTo: undefined });
+  }
+  return (timestamp) => holders.find((holder) => wasHolderAt(holder, timestamp))?.peer ?? null;
 }
 
-const isAfterLoan = (borrowedUpTo: Stamp | undefined, stamp: Stamp): boolean =>
-  stamp > (borrowedUpTo ?? STAMP_ZERO);
-
-function wasHolderAt(record: MemberRecord, stamp: Stamp): boolean {
+const toHolder = (record: MemberRecord): Holder => ({
+  peer: { id: record.peer, name: record.name },
+  after: stampToText(record.borrowedUpTo ?? STAMP_ZERO),
   // A member that has left may have handed the id in after its last announcement.
-  if (isEvicted(record) && stamp > record.number) return false;
-  return isAfterLoan(record.borrowedUpTo, stamp);
-}
+  upTo: isEvicted(record) ? stampToText(record.number) : undefined,
+});
+
+const wasHolderAt = ({ after, upTo }: Holder, timestamp: string): boolean =>
+  timestamp > after && (upTo === undefined || timestamp <= upTo);

@@ -13,7 +13,6 @@ import type { TableKind } from '../../model/base/table-definitions.ts';
 import type { TableUsage } from '../../model/base/table-registry.ts';
 import type { Leadership } from '../../model/consensus/leadership.ts';
 import type { MemoryState } from '../../model/memory-state.ts';
-import type { Stamp } from '../../model/timestamp.ts';
 import { createAuthorLookup } from './create-author-lookup.ts';
 import { VersionVector } from '../../model/vector/version-vector.ts';
 import type { Generation } from '../../protocol/generation.ts';
@@ -255,7 +254,7 @@ export class ReplicaInspector {
   }
 
   /** Several peers may have held a writer id. The returned function finds the holder at a timestamp. */
-  identifyWriter(writerId: WriterId): (stamp: Stamp) => PeerRef | null {
+  identifyWriter(writerId: WriterId): (timestamp: string) => PeerRef | null {
     return createAuthorLookup(this.#replica.core, writerId);
   }
 

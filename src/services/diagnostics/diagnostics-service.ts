@@ -1,7 +1,6 @@
 import type { MaybePromise } from '../../plumbing/async/maybe-promise.ts';
 import type { Explanation } from '../../contract/types/explain-key-result.ts';
 import type { WriterId } from '../../model/base/ids.ts';
-import { STAMP_ZERO, stampFromText } from '../../model/timestamp.ts';
 import type { TableRegistry } from '../../model/base/table-registry.ts';
 import type { Stamp } from '../../model/timestamp.ts';
 import { FrameUpdate } from '../../replica/core/frame-update.ts';
@@ -73,7 +72,7 @@ export class DiagnosticsService implements EngineListener {
   /** Several peers may have held a writer id. The returned function names the holder at a timestamp. */
   createAuthorNamer(writerId: WriterId): (timestamp: string) => string | undefined {
     const findAuthor = this.#dependencies.engine.inspector.identifyWriter(writerId);
-    return (timestamp) => findAuthor(stampFromText(timestamp) ?? STAMP_ZERO)?.name ?? undefined;
+    return (timestamp) => findAuthor(timestamp)?.name ?? undefined;
   }
 
   /** Logs a call of `clear`, and keeps it for `clients`. */

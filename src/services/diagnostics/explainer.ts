@@ -5,7 +5,7 @@ import type { Entry } from '../../model/entry.ts';
 import { EPHEMERAL_EXPIRY, getHostPeer } from '../../model/ephemeral-keys.ts';
 import { type ReadClock, getExpiry, filterVisible, hasValue } from '../../model/ttl.ts';
 import { toSetMemberKey } from '../../model/policies/set.ts';
-import { stampMillis } from '../../model/timestamp.ts';
+import { stampMillis, stampToText } from '../../model/timestamp.ts';
 import type { BucketState } from '../../replica/core/bucket-state.ts';
 import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.ts';
 import type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from '../../contract/schemas/kv-replies.ts';
@@ -139,7 +139,7 @@ export class Explainer {
       ...formatWriteId(entry),
       time: usesConsensus ? null : stampMillis(entry.stamp),
       writerId: entry.writerId,
-      peer: this.#names.identifyWriter(entry.writerId)(entry.stamp),
+      peer: this.#names.identifyWriter(entry.writerId)(stampToText(entry.stamp)),
       received: arrival ? this.#describeArrival(arrival, localVia) : null,
     };
   }

@@ -2,6 +2,7 @@ import { quote } from '../../plumbing/did-you-mean.ts';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.ts';
 import { DEFAULT_BUCKET } from '../../model/base/ids.ts';
 import type { Cell } from '../../model/cell.ts';
+import { stampToText } from '../../model/timestamp.ts';
 import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.ts';
 import { splitSetMemberKey } from '../../model/policies/set.ts';
 import { hasValue } from '../../model/ttl.ts';
@@ -119,7 +120,7 @@ export class WriteLogger implements EngineListener {
     if (hasValue(entry) && isRemoval) return () => `${action}: ${arrival}`;
     const { writerId, stamp } = entry;
     return (canWait) => {
-      const origin = this.#engine.inspector.identifyWriter(writerId)(stamp)?.name ?? undefined;
+      const origin = this.#engine.inspector.identifyWriter(writerId)(stampToText(stamp))?.name ?? undefined;
       if (origin === undefined && canWait) return undefined;
       return `${action}: made at ${origin ?? 'a temporary or unknown peer'}, ${arrival}`;
     };
