@@ -24,8 +24,11 @@ export const maxStamp = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
 
 export const stampToText = (stamp: Stamp): string => stamp.toString(16).padStart(16, '0');
 
+export const isStampText = (text: unknown): boolean =>
+  typeof text === 'string' && /^[0-9a-f]{16}$/.test(text);
+
 export function stampFromText(text: string): Stamp | undefined {
-  return /^[0-9a-f]{16}$/.test(text) ? (BigInt(`0x${text}`) as Stamp) : undefined;
+  return isStampText(text) ? (BigInt(`0x${text}`) as Stamp) : undefined;
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   MAX_PINS,
   MAX_META_LENGTH,
 } from '../../model/entry-metadata.ts';
-import { stampFromText } from '../../model/timestamp.ts';
+import { isStampText } from '../../model/timestamp.ts';
 import { malformed } from './layout.ts';
 
 /*
@@ -52,7 +52,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   deletes: (value) => typeof value === 'string',
   layer: (value) => Array.isArray(value) && value.length === LAYER_LENGTH && value.every(isPositiveInteger),
 };
-const FIELDS = Object.entries(VALIDATORS);
+const VALIDATORS_BY_NAME = new Map(Object.entries(VALIDATORS));
 
 /** Returns the metadata section of a frame, or `''` if no write has metadata. */
 export function packMetas(metas: readonly (EntryMeta | undefined)[]): string {
@@ -99,10 +99,10 @@ export function validateMetas(metas: readonly (EntryMeta | undefined)[]): void {
 function isValidMeta(meta: unknown): boolean {
   if (typeof meta !== 'object' || Array.isArray(meta)) return false;
   const fields = meta as Readonly<Record<string, unknown>>;
-  const areFieldsValid = FIELDS.every(
-    ([name, isValid]) => fields[name] === undefined || isValid(fields[name]),
-  );
-  if (!areFieldsValid) return false;
+  for (const name in fields) {
+    const isValid = VALIDATORS_BY_NAME.get(name);
+    if (isValid && fields[name] !== undefined && !isValid(fields[name])) return false;
+  }
   try {
     return formatMeta(fields).length <= MAX_META_LENGTH;
   } catch {
@@ -131,10 +131,6 @@ function isVersionRef(value: unknown): boolean {
   if (!Array.isArray(value) || value.length !== VERSION_REF_LENGTH) return false;
   const [stamp, writerId, seq] = value as unknown[];
   return isStampText(stamp) && isId(writerId) && isPositiveInteger(seq);
-}
-
-function isStampText(value: unknown): boolean {
-  return typeof value === 'string' && stampFromText(value) !== undefined;
 }
 
 function areDeletedTotals(value: unknown): boolean {
