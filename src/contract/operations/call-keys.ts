@@ -34,12 +34,15 @@ export function listCallKeys(name: OperationName, argument: unknown, options: un
   if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`, ...listTagKeys(bucket, options)];
   if (subject !== 'keyList' && subject !== 'transaction') return [];
   if (!Array.isArray(argument)) return [];
-  const keys = argument.filter(getItemKey).flatMap((item) => {
+  const keys = new Set<string>();
+  for (const item of argument.filter(getItemKey)) {
     // An item of a transaction may name its own bucket.
     const itemBucket = getTextOption(item, 'bucket') ?? bucket;
-    return [`${itemBucket} ${getItemKey(item)}`, ...listTagKeys(itemBucket, item)];
-  });
-  return [...new Set([...keys, ...listTagKeys(bucket, options)])];
+    keys.add(`${itemBucket} ${getItemKey(item)}`);
+    for (const tagKey of listTagKeys(itemBucket, item)) keys.add(tagKey);
+  }
+  for (const tagKey of listTagKeys(bucket, options)) keys.add(tagKey);
+  return [...keys];
 }
 
 function listTagKeys(bucket: string, options: unknown): string[] {
