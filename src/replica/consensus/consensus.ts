@@ -71,7 +71,7 @@ export class Consensus implements Component {
       this.#findRequestedGroup(turn, input)?.readBarrier.wait(turn, input.request, input.withinMs),
     recoverQuorum: (turn, input) =>
       this.#findRequestedGroup(turn, input)?.recoverQuorum(turn, input.request, input.isDryRun),
-    flushed: (turn, { mark }) => this.#forEachGroup(({ context }) => context.log.onFlushed(turn, mark)),
+    flushed: (turn, { mark }) => this.#onFlushed(turn, mark),
     resign: () => this.#forEachGroup((group) => group.resign()),
     leave: (turn) =>
       this.#forEachGroup((group) => {
@@ -134,6 +134,16 @@ export class Consensus implements Component {
     this.groups.set(name, new RaftGroup({ core, log, options, peers, outbox, ...this.#dependencies }));
     if (!this.#hasTables) this.#registerTables(core);
     return this.groups.get(name);
+  }
+
+  /** Only the groups that wait for a flush advance, so a write costs nothing in the other buckets. */
+  #onFlushed(turn: Turn, mark: number): void {
+    for (const group of this.groups.values()) {
+      const { log } = group.context;
+      if (log.isDurable) continue;
+      group.isDirty = true;
+      log.onFlushed(turn, mark);
+    }
   }
 
   #onHeartbeats(turn: Turn, link: Link, { groups, wantsAck }: Heartbeats): void {
