@@ -244,9 +244,9 @@ export class Turn {
   /**
    * Removes exactly this entry, and returns whether the entry existed. Its version stays in the version
    * vector.
+   * @param before the current entries of the key, if the caller has just read them
    */
-  remove(bucket: BucketState, entry: Entry): boolean {
-    const before = this.get(bucket, entry.key);
+  remove(bucket: BucketState, entry: Entry, before = this.get(bucket, entry.key)): boolean {
     const stored = findByDot(before, entry);
     if (!stored || !isSameWrite(stored, entry)) return false;
     const after = before.filter((sibling) => sibling !== stored);

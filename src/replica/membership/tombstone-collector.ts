@@ -302,8 +302,10 @@ export class TombstoneCollector {
   /** Returns `false` if the tombstone must be kept until a later scan. */
   #tryRemove(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
     if (this.#isAwaited(bucket, tombstone)) return false;
+    const cell = turn.get(bucket, tombstone.key);
+    if (cell.length <= 1) return turn.remove(bucket, tombstone, cell);
     // Each entry of a record affects its merge, which soon replaces them all.
-    if (bucket.policy.mergesFields && turn.get(bucket, tombstone.key).length > 1) return false;
+    if (bucket.policy.mergesFields) return false;
     // The entries that the tombstone hides must not become visible without it.
     const hidesNothing = invalidateShadowedBy(turn, bucket, tombstone);
     if (!hidesNothing) return false;
