@@ -58,6 +58,8 @@ export async function catchUpAfterLag(
     }
     if (!isCovered || fetched.silent.length > 0) return drainInbox(engine);
     const hasNeighbour = fetched.peers.length > 0;
+    // The old links of a partial view suffice, and after a failure it keeps gaining new ones.
+    if (hasNeighbour && !expectsLinks && engine.inspector.isPartialView) return;
     const areLinksSettled = fetched.isComplete && !wasLinking && !isLinking();
     if (areLinksSettled && (hasNeighbour || !expectsLinks)) return;
     // A neighbour that has answered has nearly all writes, so the others get only one more second.

@@ -7,13 +7,14 @@ import { useVirtualTime } from '../../../tools/virtual/use-virtual-time.ts';
 useVirtualTime();
 
 /** Returns how often the peer asks its neighbour, while its dial of another peer never ends. */
-async function countRequests(roundTripMs: number): Promise<number> {
+async function countRequests(roundTripMs: number, isPartialView = false): Promise<number> {
   let requests = 0;
   const engine = {
     inspector: {
       measureCatchUp: () => ({ isWaiting: true }),
       isDistantNeighbour: () => false,
       listBuckets: () => [],
+      isPartialView,
     },
     async request() {
       requests++;
@@ -31,4 +32,8 @@ test('the round trips to a busy neighbour count towards the second for further l
 
 test('a pause of the process does not use that second up', async () => {
   expect(await countRequests(10_000)).toBe(4);
+});
+
+test('a peer with a partial view and a neighbour waits for no further link', async () => {
+  expect(await countRequests(185, true)).toBe(1);
 });
