@@ -14,6 +14,11 @@ export interface IndexRange {
   readonly reverse?: boolean;
   /** Set if the caller ignores the keys that have only tombstones. A store may then omit them. */
   readonly ignoresDeleted?: boolean;
+  /**
+   * Set if the caller only counts. A store may then omit *plain* keys, and report their number before it yields the
+   * next key. A plain key has one entry, which is a value without a TTL and no renewal of a batch.
+   */
+  readonly onPlainKeys?: ((count: number) => void) | undefined;
 }
 
 /** The bounds of a range. It starts at `lower` and ends before the first key for which `isBeyond` is true. */

@@ -6,7 +6,7 @@ const MAX_BLOCK_KEYS = 512;
 /** Up to this many new keys, a search for each is faster than sorting their block. */
 const MAX_SEARCHED_KEYS = 32;
 
-/** One scan finds at most this many new blocks of deleted keys, so that it does not block the event loop. */
+/** One scan finds at most this many new blocks of one kind, so that it does not block the event loop. */
 const MAX_FOUND_BLOCKS = 32;
 
 /** The faster native comparison gives UTF-8 order if one of two keys has no code unit from U+D800 on. */
@@ -19,11 +19,15 @@ interface Block {
   readonly keys: string[];
   /** The keys that were added since the block was last sorted. */
   added: string[];
-  /** Set once a scan has found that all keys of the block are deleted. */
-  isDeleted: boolean;
+  /** Set once a scan has found that all keys of the block are of this kind. */
+  kind: KeyKind | undefined;
 }
 
-export type KeyTest = (key: string) => boolean;
+/** What a `plain` key is depends on the caller. A key that changes its kind needs `markChanged`. */
+type KeyKind = 'deleted' | 'plain';
+
+/** Lets a scan omit whole blocks, which later scans skip at once. */
+export type KeyTests = Partial<Record<KeyKind, (key: string) => boolean>>;
 type BlockTest = (block: Block) => boolean;
 
 /**
@@ -31,7 +35,7 @@ type BlockTest = (block: Block) => boolean;
  * the right block. Each block is sorted lazily, when it is read or split.
  */
 export class SortedKeys {
-  readonly #blocks: Block[] = [{ from: '', keys: [], added: [], isDeleted: false }];
+  readonly #blocks: Block[] = [{ from: '', keys: [], added: [], kind: undefined }];
   /** Caches the last block found, because consecutive keys often share a block. */
   #cachedIndex = 0;
   size = 0;
@@ -42,7 +46,7 @@ export class SortedKeys {
     const block = this.#blocks[at] as Block;
     this.size++;
     block.added.push(key);
-    block.isDeleted = false;
+    block.kind = undefined;
     if (countKeys(block) > MAX_BLOCK_KEYS) this.#split(at);
   }
 
@@ -63,7 +67,7 @@ export class SortedKeys {
   #split(at: number): void {
     const block = this.#blocks[at] as Block;
     const keys = sortBlock(block).splice(MAX_BLOCK_KEYS / 2);
-    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, added: [], isDeleted: false });
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, added: [], kind: undefined });
   }
 
   /** Returns whether the key was in the set. */
@@ -78,19 +82,20 @@ export class SortedKeys {
     return true;
   }
 
-  /** Call it when a deleted key may have a value again. See `within`. */
+  /** Call it when a key may have stopped being deleted or plain. */
   markChanged(key: string): void {
     const block = this.#blocks[this.#findBlock(key)] as Block;
-    block.isDeleted = false;
+    block.kind = undefined;
   }
 
   /**
-   * Yields the keys of a range. The caller must not add or remove keys while iterating.
-   * @param isDeleted lets the scan omit whole blocks of deleted keys, which later scans skip at once
+   * Yields the keys of a range, and reports the plain keys that it omits to `range.onPlainKeys`. The caller must
+   * not add or remove keys while iterating.
    */
-  *within(range: IndexRange, isDeleted?: KeyTest): Generator<string, undefined, undefined> {
+  *within(range: IndexRange, tests: KeyTests = {}): Generator<string, undefined, undefined> {
     const { lower, isBeyond } = toKeyBounds(range);
-    const maySkip = isDeleted && createBlockTest(isDeleted);
+    const maySkip = createBlockTest('deleted', tests);
+    const isPlain = createBlockTest('plain', tests);
     if (range.reverse === true) return yield* this.#descend(lower, isBeyond, maySkip);
     const first = this.#findBlock(lower);
     for (let at = first; at < this.#blocks.length; at++) {
@@ -99,9 +104,14 @@ export class SortedKeys {
       if (at > first && isBeyond(block.from)) return undefined;
       if (at > first && maySkip?.(block)) continue;
       const keys = sortBlock(block);
-      for (let i = findFirstAtLeast(keys, lower); i < keys.length; i++) {
+      const hasEnd = isBeyond(keys.at(-1) ?? '');
+      if (at > first && !hasEnd && isPlain?.(block)) {
+        range.onPlainKeys?.(keys.length);
+        continue;
+      }
+      for (let i = at > first ? 0 : findFirstAtLeast(keys, lower); i < keys.length; i++) {
         const key = keys[i] as string;
-        if (isBeyond(key)) return undefined;
+        if (hasEnd && isBeyond(key)) return undefined;
         if (key !== range.after) yield key;
       }
     }
@@ -144,13 +154,17 @@ export class SortedKeys {
 }
 
 /** Returns a test for one scan, which also marks the blocks that pass it. */
-function createBlockTest(isDeleted: KeyTest): BlockTest {
+function createBlockTest(kind: KeyKind, tests: KeyTests): BlockTest | undefined {
+  const isOfKind = tests[kind];
+  if (!isOfKind) return undefined;
   let found = 0;
   return (block) => {
-    if (block.isDeleted || found === MAX_FOUND_BLOCKS) return block.isDeleted;
-    block.isDeleted = sortBlock(block).every(isDeleted);
-    if (block.isDeleted) found++;
-    return block.isDeleted;
+    const mayTest = block.kind === undefined && found < MAX_FOUND_BLOCKS;
+    if (mayTest && sortBlock(block).every(isOfKind)) {
+      block.kind = kind;
+      found++;
+    }
+    return block.kind === kind;
   };
 }
 

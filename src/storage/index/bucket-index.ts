@@ -3,7 +3,7 @@ import type { WriterId } from '../../model/base/ids.ts';
 import { ShardedMap } from '../../model/base/sharded-map.ts';
 import type { IndexRange } from '../../model/base/key-range.ts';
 import { RESERVED_PREFIX } from '../../model/policies/leader.ts';
-import { type KeyTest, SortedKeys } from '../../model/base/sorted-keys.ts';
+import { type KeyTests, SortedKeys } from '../../model/base/sorted-keys.ts';
 import { isNewerKey } from '../../protocol/protocol-18-limits.ts';
 import { type FrameLocation, WriterFrames } from './writer-frames.ts';
 
@@ -101,7 +101,7 @@ export class BucketIndex {
     if (isNewerKey(key)) this.newerKeyCount--;
   }
 
-  /** Call it when a key that had only tombstones may have a value. */
+  /** See `SortedKeys.markChanged`. */
   markChanged(key: string): void {
     this.#order?.markChanged(key);
   }
@@ -128,11 +128,11 @@ export class BucketIndex {
   }
 
   /** Yields the keys of a range. First completes the key order, unless the range has an internal prefix. */
-  keysWithin(range: IndexRange, isDeleted?: KeyTest): Iterable<string> {
+  keysWithin(range: IndexRange, tests?: KeyTests): Iterable<string> {
     if (isInternal(range.prefix ?? '')) return this.#internalOrder.within(range);
     let isComplete = false;
     while (!isComplete) isComplete = this.buildOrder();
-    return (this.#order as SortedKeys).within(range, isDeleted);
+    return (this.#order as SortedKeys).within(range, tests);
   }
 }
 

@@ -149,6 +149,7 @@ export class LogIndex implements StoreView {
       this.#saveKey(frame.bucket, key);
       if (mode === 'replace') this.#replace(bucket, key, slot);
       else this.#addSibling(bucket, key, slot, location);
+      if (frame.hasMeta || isTombstoneChecksum(check)) bucket.markChanged(key);
     }
     return location;
   }
@@ -387,8 +388,19 @@ export class LogIndex implements StoreView {
     if (!bucket) return;
     const isTombstone = (slot: number): boolean => isTombstoneChecksum(this.#slots.check(slot));
     const isDeleted = (key: string): boolean => toSlotList(bucket.slots.get(key)).every(isTombstone);
-    const keys = bucket.keysWithin(range, range.ignoresDeleted ? isDeleted : undefined);
-    for (const key of keys) yield this.#cell(key, bucket.slots.get(key) as Slots);
+    const isPlain = (key: string): boolean => this.#isPlain(bucket.slots.get(key) as Slots);
+    const tests = {
+      ...(range.ignoresDeleted && { deleted: isDeleted }),
+      ...(range.onPlainKeys && { plain: isPlain }),
+    };
+    for (const key of bucket.keysWithin(range, tests)) yield this.#cell(key, bucket.slots.get(key) as Slots);
+  }
+
+  /** See `IndexRange.onPlainKeys`. */
+  #isPlain(slots: Slots): boolean {
+    if (typeof slots !== 'number' || !isPermanentChecksum(this.#slots.check(slots))) return false;
+    const { frame, base } = this.#find(slots);
+    return !frame.readMeta(slots - base).renewsBatch;
   }
 
   buildOrder(name: BucketName): boolean {

@@ -15,6 +15,7 @@ useVirtualTime();
 const fixture = new PeerFixture(buildFastDefaults());
 /** More than a count visits in one turn of the event loop. */
 const MANY = 9_000;
+const DAY_MS = 86_400_000;
 let a: Peer;
 let b: Peer;
 let client: Database;
@@ -139,6 +140,45 @@ test.each<CreateBucketOptions>([
   }
 });
 
+test.each<CreateBucketOptions>([{ policy: 'lww' }, { policy: 'leader' }, { policy: 'record' }])(
+  'a repeated count reads few keys, and sees each kind of change, in %j',
+  async (options) => {
+    const name = await create(options);
+    const bucket = a.bucket(name);
+    const keys = list(4_000, 'k');
+    for (const part of [keys.slice(0, 2_000), keys.slice(2_000)]) {
+      await bucket.batch(part.map((key) => ({ key, value: { n: 1 } })));
+    }
+    const count = () => bucket.count({ prefix: 'k' });
+    expect(await count()).toBe(4_000);
+
+    const readCells = Reflect.get(LogIndex.prototype, 'cells');
+    let readKeys = 0;
+    using _ = jest.spyOn(LogIndex.prototype, 'cells').mockImplementation(function* (
+      this: LogIndex,
+      ...range
+    ) {
+      for (const cell of readCells.apply(this, range)) {
+        readKeys++;
+        yield cell;
+      }
+    });
+    expect(await count()).toBe(4_000);
+    expect(readKeys).toBeLessThan(1_100);
+    expect(await bucket.count({ from: 'k0700', to: 'k3100' })).toBe(2_400);
+
+    await bucket.delete('k1000');
+    expect(await count()).toBe(3_999);
+    await b.bucket(name).delete('k1500');
+    await eventually('the delete has arrived', async () => (await count()) === 3_998);
+    await bucket.set('k2000', { n: 2 }, { ttlMs: 1_000 });
+    await bucket.touch('k2500', { ttlMs: 1_000 });
+    await bucket.set('k3000+', { n: 2 }, { ttlMs: 1_000 });
+    expect(await count()).toBe(3_999);
+    await eventually('three keys have expired', async () => (await count()) === 3_996);
+  },
+);
+
 test('only the first scard of a set visits its members, whichever peer changes it', async () => {
   const name = await create({ policy: 'set' });
   const near = a.bucket(name);
@@ -238,7 +278,9 @@ describe('a peer with many keys', () => {
 
   beforeAll(async () => {
     const first = await fixture.open('large', config);
-    await fill(first.bucket('default'), keys, ['all']);
+    await fill(first.bucket('default'), keys.slice(5_000), ['all']);
+    // A count must visit each key that has a TTL.
+    await first.batch(keys.slice(0, 5_000).map((key) => ({ key, value: 1, tags: ['all'], ttlMs: DAY_MS })));
     for (let i = 0; i < MANY; i += 1_000) {
       await first.sadd('big', keys.slice(i, i + 1_000), { bucket: 'sets' });
     }

@@ -429,13 +429,19 @@ export class Reader {
     const isFound = (cell: Cell, wanted: string | undefined): boolean =>
       isListed(policy, cell, now) && hasTag(policy, cell, wanted);
     const countSlice = (rest: IndexRange): CountSlice => {
-      const candidates = this.#findCandidates(bucket, { ...rest, tag });
+      let plainKeys = 0;
+      const addPlainKeys = (count: number): void => {
+        plainKeys += count;
+      };
+      const onPlainKeys = tag === undefined ? addPlainKeys : undefined;
+      const candidates = this.#findCandidates(bucket, { ...rest, tag, onPlainKeys });
       const isCounted = (cell: Cell): boolean => {
         if (!isFound(cell, candidates.tag)) return false;
         this.#checkRenewal(bucket, cell);
         return true;
       };
-      return countCells(candidates.cells, isCounted, candidates.maxVisited);
+      const { count, after } = countCells(candidates.cells, isCounted, candidates.maxVisited);
+      return { count: count + plainKeys, after };
     };
     const range = excludeIdempotencyRecords(excludeReserved(policy, requested));
     return this.#runCount({ bucket: name, range, countSlice, isCounted: (cell) => isFound(cell, tag) });

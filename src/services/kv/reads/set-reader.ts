@@ -75,8 +75,7 @@ export class SetReader {
     if (prefix === undefined) return;
     const range = after === undefined ? { prefix } : { prefix, after: toSetMemberKey(key, after) };
     for (const cell of this.#cells(bucket, { ...range, ...options })) {
-      const { member } = splitSetMemberKey(getCellKey(cell));
-      yield { member, cell };
+      yield { member: getCellKey(cell).slice(prefix.length), cell };
     }
   }
 

@@ -100,7 +100,9 @@ export class SnapshotView implements StoreView {
       // A key that was created after the snapshot has no original entries.
       return original?.length ? [original] : [];
     };
-    for (const cell of live ?? this.#getLiveView().cells(bucket, range)) {
+    // The live store would also count the keys that have changed.
+    const liveRange = { ...range, onPlainKeys: undefined };
+    for (const cell of live ?? this.#getLiveView().cells(bucket, liveRange)) {
       const key = getCellKey(cell);
       // First yield the saved keys that sort before `key`. They are missing from the live store because they
       // were deleted after the snapshot and their tombstones were garbage-collected.
