@@ -350,9 +350,9 @@ export class KvService implements Reads, EngineListener {
   }
 
   #resolveOp(bucket: BucketName, op: WriteOp): readonly RawWriteOp[] {
-    if ('patch' in op) requireFeature(this.#engine, bucket, 'patches', 'replace the whole value');
+    if ('patch' in op) requireFeature(this.#engine, bucket, 'patches');
     if (!('increment' in op)) return hasMetadata(op) ? this.#resolveTtls(bucket, [op]) : [op];
-    requireFeature(this.#engine, bucket, 'counters', 'set a value that is a number');
+    requireFeature(this.#engine, bucket, 'counters');
     const expiresAt = resolveExpiry(op, this.#engine.now());
     return [expiresAt === undefined ? op : { ...op, expiresAt }];
   }
@@ -382,7 +382,7 @@ export class KvService implements Reads, EngineListener {
    * @throws `OUT_OF_BOUNDS`; `VALUE_INVALID` if the sum would not be a safe integer
    */
   increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult> {
-    const bucket = requireFeature(this.#engine, name, 'counters', 'set a value that is a number');
+    const bucket = requireFeature(this.#engine, name, 'counters');
     const decideBy = findDecisionDeadline(options);
     if (decideBy !== undefined) {
       const { ttlMs, expiresAt, min, max, clamp, idempotencyKey } = options ?? {};
@@ -404,7 +404,7 @@ export class KvService implements Reads, EngineListener {
 
   /** Adds or removes members of a set in one commit, and returns how many of them have changed. */
   changeSetMembers(name: string, op: SetMembersOp, options: CommitOptions = {}): Promise<number> {
-    const bucket = requireFeature(this.#engine, name, 'sets', 'set a value that is an array');
+    const bucket = requireFeature(this.#engine, name, 'sets');
     const { idempotencyKey } = options;
     const decideBy = findDecisionDeadline(options);
     if (decideBy !== undefined) {

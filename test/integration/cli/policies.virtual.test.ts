@@ -103,6 +103,10 @@ describe('commands in buckets of each policy', () => {
     expect(await run('incr', 'page')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
     expect((await run('incr', 'page')).stderr).toContain('a bucket with the policy "counter" (visits)');
     expect(await run('set', 'page', '1', ...visits)).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
+    // So no hint may suggest a `set` there.
+    const { stderr } = await run('sadd', 'page', 'a', ...visits);
+    expect(stderr).toContain('a bucket with the policy "set"');
+    expect(stderr).not.toContain('Alternatively');
   });
 
   test('a write that is repeated with the same --idempotency-key is applied once', async () => {

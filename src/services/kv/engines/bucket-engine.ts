@@ -66,15 +66,14 @@ const RECOMMENDED_POLICY: Readonly<Record<PolicyFeature, PolicyName>> = {
 
 /**
  * Returns the bucket if its policy has the feature.
- * @param alternative text to append to the error's hint. It suggests an operation that this bucket does
- *   support.
+ * @param alternative a second remedy for the hint, which keeps this bucket
  * @throws RumeurError `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
  */
 export function requireFeature(
   engine: Engine,
   name: string,
   feature: PolicyFeature,
-  alternative: string,
+  alternative?: string,
 ): BucketState {
   const bucket = engine.bucket(name);
   if (bucket.policy.features.has(feature)) return bucket;
@@ -82,7 +81,8 @@ export function requireFeature(
     .buckets()
     .filter(({ policy }) => policy.features.has(feature) && !policy.usesConsensus);
   const userNames = new Set(suitable.map((candidate) => toUserName(candidate.name)));
-  const hint = `${explainSuitableBucket(feature, [...userNames])}. Alternatively, ${alternative}`;
+  const remedy = explainSuitableBucket(feature, [...userNames]);
+  const hint = alternative === undefined ? remedy : `${remedy}. Alternatively, ${alternative}`;
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',
     `the bucket '${toUserName(name)}' has the policy "${bucket.policy.name}", which does not support this request`,

@@ -32,7 +32,7 @@ export const PATCH_OPERATION: Operation = defineOperation({
     const { engine, storedBytes } = caller.services;
     const { remove, base } = options;
     const patch = buildPatch(key, fields, remove, caller);
-    requireFeature(engine, getBucket(options), 'patches', 'replace the whole value');
+    requireFeature(engine, getBucket(options), 'patches');
     requirePatchSupport(engine);
     storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
     const op = { ...patch, ...(base !== undefined && { base }), ...parseWriteOptions(options) };
