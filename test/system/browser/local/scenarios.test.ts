@@ -3,6 +3,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, tes
 import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { Json } from '../../../../src/client/connect.ts';
+import { MAX_KEY_BYTES } from '../../../../src/model/base/ids.ts';
 import { eventually } from '../../../tools/eventually.ts';
 import type { Device, Tab } from './device.ts';
 import { OfflineFixture } from './offline-fixture.ts';
@@ -211,7 +212,7 @@ describe('two devices', () => {
 
 describe('a queue that meets a limit', () => {
   test('a refused write is rejected alone, and stays until it is dismissed', async () => {
-    const longKey = 'k'.repeat(2000);
+    const longKey = 'k'.repeat(MAX_KEY_BYTES + 1);
     const tab = await openSyncedTab();
     device.goOffline();
     await tab.call('set', 'a', 1);
