@@ -1,6 +1,7 @@
 import type { LinkId } from '../src/model/base/ids.ts';
 import type { Random } from '../src/model/base/random.ts';
 import { pairs } from '../src/model/base/intervals.ts';
+import { createDialFailure } from '../src/model/links/dial-failures.ts';
 import { decodeMessage } from '../src/protocol/codec.ts';
 import { collectEntries } from '../src/protocol/frame/frame-builder.ts';
 import { listFrames } from '../src/protocol/push-message-codec.ts';
@@ -121,13 +122,13 @@ export class SimNetwork<Peer extends NetworkPeer> {
       if (from.incarnation !== incarnation) return;
       const to = this.#world.peerAt(url);
       if (!to) {
-        from.take({ kind: 'dialFailed', url, reason: 'refused' });
+        from.take({ kind: 'dialFailed', url, ...createDialFailure('refused') });
         return;
       }
       const mode = this.#getPartitionMode(from, to) ?? this.#getPartitionMode(to, from);
       const reachesClosedPort = mode === undefined && !to.running;
       if (reachesClosedPort || mode === 'drop') {
-        from.take({ kind: 'dialFailed', url, reason: 'refused' });
+        from.take({ kind: 'dialFailed', url, ...createDialFailure('refused') });
       } else if (mode !== undefined) {
         this.#world.after(DIAL_TIMEOUT_MS, () => {
           if (from.incarnation === incarnation) from.take({ kind: 'dialFailed', url, reason: 'timeout' });

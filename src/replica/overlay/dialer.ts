@@ -83,8 +83,8 @@ export class Dialer {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #liveness: Liveness;
-  /** The number of consecutive dials that failed to replace a missing link. Each one adds a parallel dial. */
-  #consecutiveFailures = 0;
+  /** The number of consecutive dials for a missing link that got no answer. Each one adds a parallel dial. */
+  #unansweredDials = 0;
   /** The number of renewals since the last sign that the cluster has changed. */
   #renewals = 0;
   #renewAt: number | undefined;
@@ -271,23 +271,27 @@ export class Dialer {
   #countMissingLinks(): number {
     const { linkCount, minLinks } = this.#view;
     const missing = Math.max(0, minLinks - linkCount);
-    const dialsPerLink = 1 + this.#consecutiveFailures;
+    const dialsPerLink = 1 + this.#unansweredDials;
     const freeSlots = this.#core.options.links - linkCount;
     return Math.min(missing * dialsPerLink, freeSlots);
   }
 
   succeeded(): void {
-    this.#consecutiveFailures = 0;
+    this.#unansweredDials = 0;
   }
 
-  failed(url: string, now: number): void {
+  /**
+   * @param wasRefused a refusal costs only a round trip, so it adds no parallel dial. Those would make surplus links,
+   *   and closing one makes its other end dial again.
+   */
+  failed(url: string, now: number, wasRefused: boolean): void {
     const { addresses } = this.#core;
     addresses.dialFailed(url, now);
     const address = addresses.get(url);
     if (!address) return;
     // Dials to seeds, suspects and members that are down say nothing about the other addresses.
     const isLinkMissing = this.#view.linkCount < this.#view.minLinks;
-    if (isLinkMissing && !this.#isUrgent(address)) this.#consecutiveFailures++;
+    if (isLinkMissing && !wasRefused && !this.#isUrgent(address)) this.#unansweredDials++;
     // Other addresses may be stale too, and only renewals test them.
     if (this.#core.isPartialView && address.failures === 1) this.#renewSoon(now);
     // The address shows that this peer is refused for its version.

@@ -403,7 +403,7 @@ export class Overlay implements Component {
     link.closing = true;
     const { hello, url } = link;
     if (!hello) {
-      if (url !== undefined) this.#dialer.failed(url, turn.now);
+      if (url !== undefined) this.#dialer.failed(url, turn.now, link.goodbye !== undefined);
       return;
     }
     turn.emit({ kind: 'unlinked', link });
@@ -446,7 +446,7 @@ export class Overlay implements Component {
   #onDialFailed(turn: Turn, url: string, failed: FailedLink): void {
     this.failureDetector.dialFailed(url);
     this.#successorCheck.onDialEnded(turn, url, undefined);
-    this.#dialer.failed(url, turn.now);
+    this.#dialer.failed(url, turn.now, failed.dialCode === 'refused');
     const address = this.#core.addresses.get(url);
     const previous = address && explainLastFailure(this.#core, address);
     const { message = failed.reason, cause, fix } = this.#recordFailure(url, failed) ?? {};

@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.ts';
+import { createDialFailure } from '../../../../src/model/links/dial-failures.ts';
 import { activeLinks } from '../../../../src/replica/core/replica-core.ts';
 import { encodeMessage } from '../../../../src/protocol/codec.ts';
 import type { PeerMessage } from '../../../../src/protocol/messages.ts';
@@ -62,22 +63,29 @@ describe('partial-view mode', () => {
 });
 
 describe('the active view', () => {
-  test('refills immediately after links are lost, with more dials when dials fail', () => {
-    const subject = createPartialView(7);
-    const [link] = listLinkIds(subject);
-    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 126) });
-    subject.advance(1);
-    expect(subject.dials).toEqual([]);
-    for (const { id } of activeLinks(subject.replica.core).slice(0, 3)) {
-      subject.handle({ kind: 'linkClosed', link: id, reason: 'broken' });
-    }
-    subject.advance(1);
-    // The replica aims for six links and has four left, so it dials two peers.
-    expect(subject.dials).toHaveLength(2);
-    for (const url of subject.dials.splice(0)) subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
-    subject.advance(1);
-    expect(subject.dials).toHaveLength(6);
-  });
+  test.each([
+    { dialCode: 'timeout', dials: 6 },
+    { dialCode: 'refused', dials: 2 },
+  ])(
+    'refills immediately after links are lost, and with $dials dials after $dialCode',
+    ({ dialCode, dials }) => {
+      const subject = createPartialView(7);
+      const [link] = listLinkIds(subject);
+      subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 126) });
+      subject.advance(1);
+      expect(subject.dials).toEqual([]);
+      for (const { id } of activeLinks(subject.replica.core).slice(0, 3)) {
+        subject.handle({ kind: 'linkClosed', link: id, reason: 'broken' });
+      }
+      subject.advance(1);
+      // The replica aims for six links and has four left, so it dials two peers.
+      expect(subject.dials).toHaveLength(2);
+      for (const url of subject.dials.splice(0))
+        subject.handle({ kind: 'dialFailed', url, ...createDialFailure(dialCode) });
+      subject.advance(1);
+      expect(subject.dials).toHaveLength(dials);
+    },
+  );
 
   test('refills while redials of lost neighbours are still pending', () => {
     const subject = createPartialView(7);
