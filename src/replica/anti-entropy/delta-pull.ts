@@ -139,7 +139,8 @@ export class DeltaPull {
       gcWatermark: bucket.gcWatermark.minus(bucket.vector),
       horizon: this.#core.clock.horizon(turn.wall),
       credit: DELTA_WINDOW_CHUNKS,
-      needed: pull.needed.count(),
+      // A faulty neighbour can claim more writes than the field holds.
+      needed: Math.min(pull.needed.count(), Number.MAX_SAFE_INTEGER),
     });
   }
 
