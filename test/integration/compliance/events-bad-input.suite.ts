@@ -9,6 +9,8 @@ import {
   sendRaw,
   callForValue,
 } from '../../tools/socket-client.ts';
+import { MAX_VALUE_BYTES } from '../../../src/model/base/stored-value.ts';
+import { maxMessageBytes } from '../../../src/server/socketio/limits.ts';
 import type { EventsUnderTest } from './events.suite.ts';
 import { isLong } from '../../tools/long.ts';
 
@@ -320,7 +322,10 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       ['an unannounced attachment', Buffer.from('bytes')],
       ['a second connect', '0'],
       ['an unsolicited ack', '31[1]'],
-      ['a message larger than the buffer', `2["set","a","${'x'.repeat(6 * 2 ** 20)}"]`],
+      [
+        'a message larger than the buffer',
+        `2["set","a","${'x'.repeat(maxMessageBytes({ valueBytes: MAX_VALUE_BYTES }))}"]`,
+      ],
     ])('%s affects only its own connection', async (_what, packet) => {
       const attacker = await connect(server.url, options);
       const gone = disconnected(attacker);

@@ -1,4 +1,4 @@
-// An application with an embedded peer. Each SIGUSR2 alternately allocates and releases 75 MB of heap.
+// An application with an embedded peer. Each SIGUSR2 alternately allocates and releases 62 MB of heap.
 import { readFileSync } from 'node:fs';
 import { Peer } from '../../../src/index.ts';
 
@@ -8,6 +8,6 @@ const allocate64Kib = () => new Array(8192).fill(0.5);
 let ballast = [];
 process.on('SIGUSR2', () => {
   if (ballast.length > 0) ballast = [];
-  else ballast = Array.from({ length: 1200 }, allocate64Kib);
+  else ballast = Array.from({ length: 1000 }, allocate64Kib);
 });
 console.log(`ready host ${peer.url} ${peer.id}`);

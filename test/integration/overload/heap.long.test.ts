@@ -193,7 +193,9 @@ test(
     await host.start();
     process.kill(host.pid as number, 'SIGUSR2');
     await eventually('the peer warns', async () => (await readState(host)) !== 'ok', SLOW);
-    expect(await fill((batch) => writeBatch(host, batch))).toBeLessThan(200);
+    const batches = await fill((batch) => writeBatch(host, batch));
+    expect(batches).toBeGreaterThan(0);
+    expect(batches).toBeLessThan(200);
     expect(await call(host, 'set', 'user:0:0', 2)).toBe('ok');
     process.kill(host.pid as number, 'SIGUSR2');
     await eventually('the state is ok', async () => (await readState(host)) === 'ok', SLOW);
