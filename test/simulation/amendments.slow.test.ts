@@ -1,8 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName } from '../../src/model/base/ids.ts';
-import { AMENDMENT_PLANS, TTL_DIVERGENCE_SEEDS } from './mutants/amendments.ts';
+import { AMENDMENT_PLANS, TTL_DIVERGENCE_PLAN } from './mutants/amendments.ts';
 import { isolate, scriptPlan } from './mutants/mutant.ts';
-import { drawPlan } from './plan/draw.ts';
 import { runPlan } from './run-plan.ts';
 
 describe('a deleted or expired key leaves nothing behind at any peer', () => {
@@ -36,12 +35,8 @@ test('a returning peer keeps a value that was renewed in a batch while the peer 
   expect(values).toEqual(['"v1"', '"v1"', '"v1"']);
 });
 
-test.each(TTL_DIVERGENCE_SEEDS)('peers repair a divergence among values with a TTL (seed %i)', (seed) => {
-  // Run the plan with different timings until one of them causes the divergence.
-  const isRepaired = (timing: number): boolean => {
-    const { tally } = runPlan({ ...drawPlan(seed), seed: timing });
-    return (tally.get('repairs') ?? 0) > 0;
-  };
-  const timings = Array.from({ length: 20 }, (_, i) => i + 1);
-  expect(timings.some(isRepaired)).toBe(true);
+test('peers repair a divergence among values with a TTL', () => {
+  const timings = [1, 2, 3, 4, 5, 6];
+  const repairs = timings.map((timing) => runPlan(TTL_DIVERGENCE_PLAN(timing)).tally.get('repairs') ?? 0);
+  expect(Math.max(...repairs)).toBeGreaterThan(0);
 });

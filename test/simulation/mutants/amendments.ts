@@ -4,7 +4,6 @@ import { createAdmit } from '../../../src/model/policies/causal-merge.ts';
 import type { Policy } from '../../../src/model/policies/policy.ts';
 import type { StoreView } from '../../../src/replica/state/store-interface.ts';
 import type { World } from '../../../simulator/world.ts';
-import { drawPlan } from '../plan/draw.ts';
 import type { PlanAction } from '../plan/plan.ts';
 import {
   override,
@@ -115,15 +114,26 @@ export const AMENDMENT_PLANS = {
 };
 
 /**
- * Seeds of plans in which an old value with a TTL can arrive late. By then, only some of the peers have
- * garbage-collected the tombstone of that value. Whether that happens depends on the timing of the run.
+ * An old value with a TTL arrives late. With most timings, the second cut lets only one of the members collect the
+ * tombstone of that value before.
  */
-export const TTL_DIVERGENCE_SEEDS = [4456, 5088, 6965, 8624] as const;
+export const TTL_DIVERGENCE_PLAN = scriptPlan(
+  [
+    { at: 2000, peer: 0, ...write, do: 'set', n: 1 },
+    isolate(4000, 2),
+    { at: 4100, peer: 2, ...write, do: 'set', n: 2 },
+    { at: 4150, peer: 2, ...write, do: 'touch', ttl: 'long' },
+    { at: 4200, peer: 0, ...write, do: 'delete' },
+    { at: 4300, do: 'cut', how: 'drop', directions: [[0, 1]] },
+    { at: 8000, do: 'heal' },
+  ],
+  withMemoryPeer,
+);
 
 export const AMENDMENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'expiry: peers do not compare their values with a TTL',
-    plan: (seed) => ({ ...drawPlan(TTL_DIVERGENCE_SEEDS[0]), seed }),
+    plan: TTL_DIVERGENCE_PLAN,
     inject: patchBuckets(({ hashTree }) => {
       const read = hashTree.ttl.read.bind(hashTree.ttl);
       // Return the real hash if the cutoff is negative. `checkStore` passes a negative cutoff to read the
