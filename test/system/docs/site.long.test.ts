@@ -39,7 +39,7 @@ test(
     await page.goto(`http://127.0.0.1:${port}/docs/getting-started`);
     await page.getByRole('button', { name: 'Search' }).click();
     await page.getByPlaceholder('Search').fill('fencing token');
-    await page.locator('.results a[href*="guides/locks"]').first().waitFor();
+    await page.locator('.results a[href*="guides/transactions"]').first().waitFor();
 
     expect(output).not.toMatch(/error|failed|not loaded/i);
     expect(pageErrors).toEqual([]);
