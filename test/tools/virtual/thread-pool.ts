@@ -86,7 +86,8 @@ function orderFiles(patches: Patches, clock: Clock): void {
     });
   }
   orderPromiseMethod(patches, clock, binding.FileHandle.prototype, 'close');
-  for (const { prototype } of [binding.ReadFileJob, binding.WriteFileJob]) {
+  // Node.js 26.7 has no such jobs.
+  for (const { prototype } of [binding.ReadFileJob, binding.WriteFileJob].filter(Boolean)) {
     patches.replace(
       prototype,
       'run',
