@@ -80,8 +80,9 @@ describe('the active view', () => {
       subject.advance(1);
       // The replica aims for six links and has four left, so it dials two peers.
       expect(subject.dials).toHaveLength(2);
-      for (const url of subject.dials.splice(0))
+      for (const url of subject.dials.splice(0)) {
         subject.handle({ kind: 'dialFailed', url, ...createDialFailure(dialCode) });
+      }
       subject.advance(1);
       expect(subject.dials).toHaveLength(dials);
     },
