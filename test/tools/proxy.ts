@@ -107,7 +107,8 @@ export class Proxy {
       for (let start = 0; start < bytes.length && !flow.destroyed; start += SEGMENT_BYTES) {
         const segment = bytes.subarray(start, start + SEGMENT_BYTES);
         dueAt += (1000 * segment.length) / this.bytesPerSecond;
-        if (dueAt > performance.now()) await sleep(dueAt - performance.now());
+        const waitMs = dueAt - performance.now();
+        if (waitMs > 0) await sleep(waitMs);
         pass(segment);
       }
     };

@@ -41,7 +41,8 @@ export function beginThinLinks(context: RunContext, idlePeers: OperatedPeer[]): 
   return async () => {
     await writer.admin.set(prefix, PHOTO, { bucket: 'default' });
     await expectProgress(context, async () => {
-      const keys = await remote.admin.send('GET', '/keys', { prefix });
+      // The workloads can keep the link full, and a default read then fails with `CATCHING_UP`.
+      const keys = await remote.admin.send('GET', '/keys', { prefix, consistency: 'stale' });
       if (!JSON.stringify(keys).includes(prefix)) throw new Error(`${remote.name} lacks a large value`);
     });
     for (const proxy of proxies) proxy.bytesPerSecond = Infinity;
