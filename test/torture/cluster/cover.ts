@@ -6,8 +6,8 @@ import { json } from 'node:stream/consumers';
 import type { RunSummary } from './report.ts';
 import { THEME_NAMES, type ThemeName } from './themes.ts';
 
-/** This keeps the cores busy. More would cause lag, which excuses timeouts. */
-const THEMES_PER_CORE = 1.5;
+/** The peers of one theme keep this many cores busy. With fewer, lag would interrupt steps and excuse timeouts. */
+const CORES_PER_THEME = 2;
 
 async function runTheme(name: ThemeName): Promise<RunSummary> {
   const args = [
@@ -33,7 +33,7 @@ export async function runAllThemes(): Promise<RunSummary[]> {
   async function runWaiting(): Promise<void> {
     for (const name of waiting) summaries.push(await runTheme(name));
   }
-  const length = Math.ceil(THEMES_PER_CORE * availableParallelism());
+  const length = Math.ceil(availableParallelism() / CORES_PER_THEME);
   await Promise.all(Array.from({ length }, runWaiting));
   return summaries;
 }
