@@ -35,12 +35,15 @@ export async function catchUpAfterLag(
   onAwaitingLinks: () => void,
 ): Promise<void> {
   const isLinking = (): boolean => engine.inspector.measureCatchUp().isWaiting;
-  const farDeadline = performance.now() + MAX_FAR_WAIT_MS;
+  let farDeadline = 0;
+  let hadNeighbour = false;
   let waitedMs = 0;
   let maxWaitMs = expectsLinks ? MAX_RELINK_WAIT_MS : MAX_SILENCE_MS;
   let fruitlessWaits = 0;
   while (waitedMs < maxWaitMs) {
     const roundStartedAt = performance.now();
+    // The wait for a first link must not use this time up, because a new link under load seems far.
+    if (!hadNeighbour) farDeadline = roundStartedAt + MAX_FAR_WAIT_MS;
     const wasLinking = isLinking();
     const fetched = await engine.request({
       kind: 'fetchVectors',
@@ -49,15 +52,15 @@ export async function catchUpAfterLag(
       farWithinMs: Math.max(0, farDeadline - performance.now()),
       ...VECTOR_LIMITS,
     });
-    await awaitFarWrites(engine, fetched.peers, farDeadline);
-    const near = fetched.peers.filter(({ peer }) => !engine.inspector.isDistantNeighbour(peer));
+    const hasNeighbour = fetched.peers.length > 0;
+    hadNeighbour ||= hasNeighbour;
+    const near = await awaitFarWrites(engine, fetched.peers, farDeadline);
     const isCovered = await awaitWrites(engine, near, WRITE_LIMITS);
     if (!isCovered) {
       if (!engine.inspector.isBehind()) fruitlessWaits++;
       if (engine.inspector.canStore && fruitlessWaits < MAX_FRUITLESS_WAITS) continue;
     }
     if (!isCovered || fetched.silent.length > 0) return drainInbox(engine);
-    const hasNeighbour = fetched.peers.length > 0;
     // The old links of a partial view suffice, and after a failure it keeps gaining new ones.
     if (hasNeighbour && !expectsLinks && engine.inspector.isPartialView) return;
     const areLinksSettled = fetched.isComplete && !wasLinking && !isLinking();
@@ -70,14 +73,17 @@ export async function catchUpAfterLag(
   }
 }
 
+/** Waits for the writes of the far peers until the deadline. Returns the peers that were near before or afterwards. */
 async function awaitFarWrites(
   engine: Engine,
   peers: readonly PeerVectors[],
   deadline: number,
-): Promise<void> {
-  const far = peers.filter(({ peer }) => engine.inspector.isDistantNeighbour(peer));
+): Promise<PeerVectors[]> {
+  const isFar = ({ peer }: PeerVectors): boolean => engine.inspector.isDistantNeighbour(peer);
+  const far = peers.filter(isFar);
   const withinMs = deadline - performance.now();
   if (withinMs > 0) await awaitWrites(engine, far, { idleMs: MAX_SILENCE_MS, withinMs });
+  return peers.filter((peer) => !far.includes(peer) || !isFar(peer));
 }
 
 /** Returns whether the writes of these peers have arrived. */
