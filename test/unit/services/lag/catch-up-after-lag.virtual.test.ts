@@ -77,7 +77,7 @@ test('the wait for a new link does not use up the time for a neighbour that seem
   expect(isCovered).toBe(true);
 });
 
-test('a neighbour that comes to seem far during the wait for another one is still awaited', async () => {
+test('a near neighbour is still awaited if its link turns slow during the wait for a far one', async () => {
   const slow = new Set(['A']);
   const peers = ['A', 'B'].map(buildNeighbour);
   const awaited: VersionVector[] = [];
