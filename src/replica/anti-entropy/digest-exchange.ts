@@ -6,7 +6,13 @@ import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.ts'
 import { type Link, mayBeNew } from '../../protocol/link-state.ts';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.ts';
 import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.ts';
-import { activeLinks, getSharedBucket, gossipLinks, type ReplicaCore } from '../core/replica-core.ts';
+import {
+  activeLinks,
+  countWrites,
+  getSharedBucket,
+  gossipLinks,
+  type ReplicaCore,
+} from '../core/replica-core.ts';
 import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.ts';
 import type { Turn } from '../core/turn.ts';
 import type { PullScheduler } from './pull-scheduler.ts';
@@ -22,8 +28,8 @@ const GRACE_MS = 50;
 const INTERVAL_JITTER = 0.5;
 
 /**
- * The share of rounds that go to a neighbour whose vectors differed in the last comparison. The peers have
- * usually converged since then, but it takes another digest exchange to confirm it.
+ * The share of rounds that go to a neighbour whose vectors differed in the last comparison, while writes go on. The
+ * peers have usually converged since then, but it takes another digest exchange to confirm it.
  */
 const RECHECK_PROBABILITY = 0.5;
 
@@ -47,6 +53,7 @@ export class DigestExchange {
   readonly #unsentVectors = new WeakMap<Link, Set<BucketName>>();
   #nextRoundAt = 0;
   #intervalMs: number;
+  #writesAtLastRound = 0;
 
   constructor(core: ReplicaCore, scheduler: PullScheduler, rounds: DigestRounds) {
     this.#core = core;
@@ -274,18 +281,23 @@ export class DigestExchange {
   }
 
   #startRound(turn: Turn): void {
-    const { random } = this.#core;
+    const { counters, random } = this.#core;
     const intervalFactor = 1 - INTERVAL_JITTER + INTERVAL_JITTER * random.float();
     this.#nextRoundAt = turn.now + this.#intervalMs * intervalFactor;
     const links = gossipLinks(this.#core);
     const differing = links.filter(({ differsSince }) => differsSince.size > 0);
-    const isRecheck = differing.length > 0 && random.float() < RECHECK_PROBABILITY;
+    const writes = countWrites(counters);
+    const isQuiet = writes === this.#writesAtLastRound;
+    this.#writesAtLastRound = writes;
+    const isRecheck = !isQuiet && differing.length > 0 && random.float() < RECHECK_PROBABILITY;
     const link = random.pick(isRecheck ? differing : links);
     if (!link) return;
-    this.#rounds.sendDigest(turn, link);
+    // Without writes, one more comparison settles each difference. The status shows it until then.
+    const targets = new Set(isQuiet ? [link, ...differing] : [link]);
     // Few neighbours may hold a placed bucket, so a random neighbour would rarely be one of them.
     const holder = this.#pickOtherHolder(link);
-    if (holder) this.#rounds.sendDigest(turn, holder);
+    if (holder) targets.add(holder);
+    for (const target of targets) this.#rounds.sendDigest(turn, target);
   }
 
   /** Picks a placed bucket that `compared` does not share, and returns a link that shares it. */

@@ -134,6 +134,10 @@ export const createCounters = () => ({
 
 export type ReplicaCounters = ReturnType<typeof createCounters>;
 
+/** Counts the writes that this peer has made or received since it started. */
+export const countWrites = (counters: ReplicaCounters): number =>
+  counters.writes + counters.pushesReceived - counters.pushesDuplicate + counters.deltaEntriesReceived;
+
 /** Read-only access to the member table, for the other components. */
 export interface MemberDirectory {
   /** Increases whenever a record changes. */

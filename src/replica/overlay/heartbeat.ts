@@ -3,7 +3,7 @@ import type { LinkId } from '../../model/base/ids.ts';
 import { isCrossZone, type Link, type PendingPing } from '../../protocol/link-state.ts';
 import type { Hello, Ping, Pong, ProgressReport } from '../../protocol/messages.ts';
 import { getClockOffset } from '../core/clock-offset.ts';
-import { findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
+import { countWrites, findLink, isOnDemand, type ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 
 /**
@@ -257,9 +257,7 @@ export class Heartbeat {
  * on this link. These are the writes that the remote peer may need.
  */
 function countWritesFromOthers({ counters }: ReplicaCore, { traffic }: Link): number {
-  const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
-  const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
-  return all - traffic.pushesReceived - traffic.deltasReceived;
+  return countWrites(counters) - traffic.pushesReceived - traffic.deltasReceived;
 }
 
 /** Returns whether a ping has timed out and been repeated, and no message has arrived since. */

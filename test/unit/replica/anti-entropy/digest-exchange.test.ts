@@ -417,3 +417,22 @@ test('sends about half of the rounds to the neighbour that differed most recentl
   expect(rateToDiffering / (rateToDiffering + rateToOthers)).toBeGreaterThan(0.4);
   expect(rateToOthers).toBeGreaterThan(0.2);
 });
+
+test('compares again with every neighbour that differed, once the writes have stopped', () => {
+  const subject = new TestReplica({
+    links: 20,
+    antiEntropyMs: [1000, 1000],
+    pingTimeoutMs: 1e9,
+    pingMs: 1e9,
+  });
+  const links = [...'ABCDEFGHIJ'].map((name) =>
+    subject.connect(name, { hello: { buckets: [buildDigest('')] } }),
+  );
+  subject.write(['k', 'v']);
+  // Each of these vectors has crossed the push of the write.
+  const differing = links.slice(0, 6);
+  for (const link of differing) subject.receive(link, vectors(''));
+  subject.clear();
+  subject.advance(2_000);
+  expect(differing.filter((link) => subject.sent('digest', link).length === 0)).toEqual([]);
+});
