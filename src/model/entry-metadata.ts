@@ -4,6 +4,8 @@ import type { WriterId } from './base/ids.ts';
 /** Identifies one write (a value or a delete). `stamp` is its timestamp, as 16 hex digits. */
 export type VersionRef = readonly [stamp: string, writerId: WriterId, seq: number];
 
+type DotRef = readonly [writerId: WriterId, seq: number];
+
 /** The owner of an ephemeral value: the id of its host, and a number that is unique within that host. */
 export type Owner = readonly [host: string, number: number];
 
@@ -58,7 +60,11 @@ export interface EntryMeta {
   /** Marks `earlierTotals` that omit some totals. */
   readonly isThinned?: true;
   /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */
-  readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
+  readonly pinnedTo?: readonly DotRef[];
+  /** The totals that this write repeats without their deleted amounts. See `policies/counter-restatement.ts`. */
+  readonly restates?: readonly DotRef[];
+  /** The amount that a restatement has left of the first total that this one continues. */
+  readonly restatedTotal?: number;
   /** In the tombstone of a record, the times of its deletes. See `policies/record-codec.ts`. */
   readonly deletes?: string;
   /** Marks a change of a large set in a leader bucket. See `consensus/set-layers.ts`. */

@@ -108,6 +108,8 @@ export interface PutOp {
   readonly deletesOldTotalsOnly?: true;
   /** Replaces the delete of a counter by a pinned copy of this tombstone. See `policies/counter-deletes.ts`. */
   readonly pins?: Dot;
+  /** Replaces the delete of a counter by a restatement for these writer ids. See `policies/counter-restatement.ts`. */
+  readonly restatesFor?: readonly WriterId[];
   /** Limits a delete to these writes. Only for policies that have `erase`. */
   readonly erases?: Erasure;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */

@@ -13,7 +13,7 @@ export const keptData = z.strictObject({
   kind: z
     .enum(['values', 'keys', 'rules', 'errors'])
     .describe(
-      '`values`: expired or replaced values. `keys`: the keys of deleted values. `rules`: the filters of `clear` and `invalidate`. `errors`: the stored errors of calls with an idempotency key, which can name a key, and the dead letters of connectors, which can quote a value',
+      '`values`: expired or replaced values, and deleted amounts of counters. `keys`: the keys of deleted values. `rules`: the filters of `clear` and `invalidate`. `errors`: the stored errors of calls with an idempotency key, which can name a key, and the dead letters of connectors, which can quote a value',
     ),
   count,
   reason: z

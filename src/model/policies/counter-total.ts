@@ -1,13 +1,19 @@
 /* The stored form of a counter write. See "Sets and counters" in docs/internals/protocol.md. */
 import { isId, type WriterId } from '../base/ids.ts';
+import { highest } from '../base/intervals.ts';
+import type { Cell } from '../cell.ts';
 import type { Entry } from '../entry.ts';
+import { hasValue } from '../ttl.ts';
 import type { WriterTotal } from '../write-op.ts';
 import { tryParseJson } from '../base/is-json.ts';
+import type { WriterState } from './policy.ts';
 
 /** A total, and the point at which its writer id last started again from zero. */
 export interface RunningTotal extends WriterTotal {
   /** See `CounterTotal.start`. */
   readonly start?: number | undefined;
+  /** See `EntryMeta.restatedTotal`. */
+  readonly restated?: number | undefined;
 }
 
 /** The totals that a writer id wrote in one run, up to a sequence number. */
@@ -118,8 +124,8 @@ export function readTotal(entry: Entry | undefined): CounterTotal {
 }
 
 /** Returns the total of the write, followed by the totals that it has taken over. */
-export function listRunningTotals({ writerId, seq }: Entry, stored: CounterTotal): RunningTotal[] {
-  const own = { writerId, seq, total: stored.total, start: stored.start };
+export function listRunningTotals({ writerId, seq, meta }: Entry, stored: CounterTotal): RunningTotal[] {
+  const own = { writerId, seq, total: stored.total, start: stored.start, restated: meta?.restatedTotal };
   return [own, ...stored.takenOver];
 }
 
@@ -143,3 +149,21 @@ export function omitOriginals(writes: readonly ParsedWrite[]): readonly ParsedWr
 /** Whether the total builds on `earlier`. It does unless its writer id has started again from zero since. */
 export const continuesTotal = ({ start = 0 }: RunningTotal, earlier: WriterTotal): boolean =>
   earlier.seq > start;
+
+/** Returns an empty total, to which no earlier offset of this writer applies. */
+export function startFromZero(cell: Cell, { writerId, vector }: WriterState): CounterTotal {
+  // The vector does not include the writes of the current commit yet.
+  const stored = cell.filter((entry) => entry.writerId === writerId).map(({ seq }) => seq);
+  const lastSeq = Math.max(highest(vector.get(writerId)), ...stored);
+  return { ...ZERO, start: lastSeq };
+}
+
+/** Returns the latest total that this writer has written for the key. */
+export function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined {
+  let latest: Entry | undefined;
+  for (const entry of cell) {
+    if (entry.writerId !== writerId || !hasValue(entry)) continue;
+    if (!latest || entry.seq >= latest.seq) latest = entry;
+  }
+  return latest;
+}

@@ -3,10 +3,9 @@ import type { Cell } from '../cell.ts';
 import { type Entry, compareWrites } from '../entry.ts';
 import { hasValue, findLastExpiry } from '../ttl.ts';
 import { RumeurError } from '../base/errors.ts';
-import { getOrCreate } from '../base/collections.ts';
 import { highest } from '../base/intervals.ts';
 import { buildMeta, type EntryMeta } from '../entry-metadata.ts';
-import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.ts';
+import { type IncrementOp, type PutOp, resolveIncrement } from '../write-op.ts';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -23,97 +22,21 @@ import {
   subtractDeleted,
 } from './counter-deletes.ts';
 import { eraseTotals, expiresSoon, extendHistory, getOldestStamp } from './counter-erasure.ts';
+import { prepareRestatement, resumeRestatedTotal } from './counter-restatement.ts';
+import { keepLatest, listTotals, readState, readSum, toWriterTotal } from './counter-sum.ts';
 import {
-  continuesTotal,
   type CounterTotal,
+  findOwnTotal,
   formatTotal,
-  listRunningTotals,
-  omitOriginals,
   parseTotal,
   readTotal,
   RESTORE_WRITER,
   type RunningTotal,
-  ZERO,
+  startFromZero,
 } from './counter-total.ts';
 
 /** A restore can offset this many current totals, and as many from its backup, within `MAX_TOTAL_LENGTH`. */
 export const MAX_RESET_TOTALS = 100;
-
-type TotalsByWriter = Map<WriterId, RunningTotal>;
-
-interface CounterState {
-  /** The latest total of each writer id, including the totals listed in `takenOver`. */
-  readonly totals: TotalsByWriter;
-  /** The latest offset of each writer id. Absent unless the counter was restored or deleted. */
-  readonly offsets: TotalsByWriter | undefined;
-}
-
-/** The store reuses the cells of hot counters, and their entries. These caches save a disk read for each writer. */
-const cachedWrites = new WeakMap<Entry, CounterTotal>();
-const cachedSums = new WeakMap<Cell, bigint>();
-
-const readCachedTotal = (entry: Entry): CounterTotal =>
-  getOrCreate(cachedWrites, entry, () => readTotal(entry));
-
-function readState(visible: Cell, cell: Cell): CounterState {
-  const writes = visible.filter(hasValue).map((entry) => ({ entry, stored: readCachedTotal(entry) }));
-  const deleted = readDeletedTotals(cell);
-  const totals: TotalsByWriter = new Map();
-  let offsets: TotalsByWriter | undefined;
-  for (const { entry, stored } of omitOriginals(writes)) {
-    const content = subtractDeleted(entry, stored, deleted);
-    keepLatest(totals, listRunningTotals(entry, content));
-    if (!content.offsets) continue;
-    offsets ??= new Map();
-    keepLatest(offsets, content.offsets);
-  }
-  return { totals, offsets };
-}
-
-function keepLatest(latest: TotalsByWriter, candidates: Iterable<WriterTotal>): void {
-  for (const candidate of candidates) {
-    const current = latest.get(candidate.writerId);
-    if (!current || isLater(candidate, current)) latest.set(candidate.writerId, candidate);
-  }
-}
-
-/** @param known the content of one entry of `visible`, if the caller has already read it */
-function readSum(visible: Cell, cell: Cell, known?: CounterTotal): bigint {
-  // Most counters have one total, and need no tables.
-  if (cell.length === 1) {
-    const { total, takenOver, offsets, originals } = known ?? readTotal(visible[0]);
-    if (takenOver.length === 0 && !offsets && !originals) return BigInt(total);
-  }
-  return getOrCreate(cachedSums, visible, () => exactSum(readState(visible, cell)));
-}
-
-function exactSum({ totals, offsets }: CounterState): bigint {
-  let sum = 0n;
-  for (const running of totals.values()) {
-    const { writerId, seq, total } = running;
-    const offset = offsets?.get(writerId);
-    if (!offset || !continuesTotal(running, offset)) sum += BigInt(total);
-    else if (seq > offset.seq) sum += BigInt(total) - BigInt(offset.total);
-  }
-  return sum;
-}
-
-/** Returns the latest total of each writer id. */
-export function listTotals(visible: Cell): WriterTotal[] {
-  return Array.from(readState(visible, visible).totals.values(), toWriterTotal);
-}
-
-const toWriterTotal = ({ writerId, seq, total }: WriterTotal): WriterTotal => ({ writerId, seq, total });
-
-/**
- * Whether total `a` replaces total `b`. Both totals belong to the same writer id. They can have the same
- * sequence number, because two copies of a store may both list the same total in `takenOver`. If the sequence
- * numbers are equal but the amounts differ, they come from concurrent restores, and the greater amount wins.
- */
-function isLater(a: WriterTotal, b: WriterTotal): boolean {
-  if (a.seq !== b.seq) return a.seq > b.seq;
-  return a.total > b.total;
-}
 
 /**
  * A counter CRDT. Each writer keeps one running total per key, and the value of the key is the sum of these
@@ -140,6 +63,7 @@ export const counter: Policy = {
   findConcurrent,
   prepare(cell, op, writer, visible = cell) {
     if ('pins' in op) return preparePinnedCopy(cell, op.pins);
+    if ('restatesFor' in op) return prepareRestatement(cell, visible, op.restatesFor, writer);
     if (!('increment' in op)) return remove(cell, asPut(op), writer);
     const values = visible.every(hasValue) ? visible : visible.filter(hasValue);
     return op.resets ? reset(cell, values, op, writer) : increment(cell, values, op, writer);
@@ -207,10 +131,11 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   const sum = readSum(visible, cell, stored);
   const by = resolveIncrement(op, Number(sum));
   // The new total stores the deleted amount as an offset, so it does not need the tombstone.
+  const resumed = previous ? undefined : resumeRestatedTotal(cell, visible, writer.writerId);
   const before =
     previous && stored
       ? subtractDeleted(previous, stored, readDeletedTotals(cell))
-      : startFromZero(cell, writer);
+      : (resumed ?? startFromZero(cell, writer));
   const isWrittenSinceOpen = previous !== undefined && previous.seq >= writer.firstSeq;
   const base = isWrittenSinceOpen ? before.base : before.total;
   const next = { ...before, total: before.total + by, base, runId: writer.runId };
@@ -231,6 +156,8 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   let meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
   const keepsHistory = writer.isCutOff && previous !== undefined && !expiresSoon(previous);
   if (keepsHistory) meta = { ...meta, ...extendHistory(previous, before.total) };
+  const restatedTotal = previous?.meta?.restatedTotal ?? resumed?.total;
+  if (restatedTotal !== undefined) meta = { ...meta, restatedTotal };
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
@@ -267,14 +194,6 @@ function reset(
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
-/** Returns an empty total, to which no earlier offset of this writer applies. */
-function startFromZero(cell: Cell, { writerId, vector }: WriterState): CounterTotal {
-  // The vector does not include the writes of the current commit yet.
-  const stored = cell.filter((entry) => entry.writerId === writerId).map(({ seq }) => seq);
-  const lastSeq = Math.max(highest(vector.get(writerId)), ...stored);
-  return { ...ZERO, start: lastSeq };
-}
-
 /**
  * Returns when an increment expires, or `undefined` if it never does. Only the first increment sets the
  * expiry time, and later increments inherit it. If several peers set expiry times concurrently, each keeps
@@ -287,16 +206,6 @@ function findWindowEnd(totals: Cell, requested: number | undefined): number | un
 }
 
 const isSafeSum = (sum: bigint): boolean => Number.isSafeInteger(Number(sum));
-
-/** Returns the latest total that this writer has written for the key. */
-function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined {
-  let latest: Entry | undefined;
-  for (const entry of cell) {
-    if (entry.writerId !== writerId || !hasValue(entry)) continue;
-    if (!latest || entry.seq >= latest.seq) latest = entry;
-  }
-  return latest;
-}
 
 /** Returns the oldest entries. A restore deletes them, so that it can offset all remaining totals. */
 function listOldTotals(cell: Cell): Cell {
@@ -320,8 +229,8 @@ function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | unde
 
 /** Earlier totals have the sequence numbers of their writer id, so they mean nothing under another. */
 function omitHistory(meta: EntryMeta | undefined): EntryMeta | undefined {
-  if (!meta?.earlierTotals) return meta;
-  const { earlierTotals: _totals, isThinned: _isThinned, ...rest } = meta;
+  if (!meta) return undefined;
+  const { earlierTotals: _totals, isThinned: _isThinned, restatedTotal: _restated, ...rest } = meta;
   return rest;
 }
 

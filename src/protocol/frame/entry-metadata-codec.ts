@@ -48,7 +48,9 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   earlierTotals: (value) =>
     Array.isArray(value) && value.length <= MAX_EARLIER_TOTALS && value.every(isEarlierTotal),
   isThinned: (value) => value === true,
-  pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
+  pinnedTo: areDotRefs,
+  restates: areDotRefs,
+  restatedTotal: Number.isSafeInteger,
   deletes: (value) => typeof value === 'string',
   layer: (value) => Array.isArray(value) && value.length === LAYER_LENGTH && value.every(isPositiveInteger),
 };
@@ -151,7 +153,11 @@ function isEarlierTotal(value: unknown): boolean {
   return Number.isSafeInteger(time) && isPositiveInteger(seq) && Number.isSafeInteger(total);
 }
 
-function isPin(value: unknown): boolean {
+function areDotRefs(value: unknown): boolean {
+  return Array.isArray(value) && value.length <= MAX_PINS && value.every(isDotRef);
+}
+
+function isDotRef(value: unknown): boolean {
   if (!Array.isArray(value) || value.length !== 2) return false;
   const [writerId, seq] = value as unknown[];
   return isId(writerId) && isPositiveInteger(seq);

@@ -1,10 +1,13 @@
 /* Decides how long a counter keeps its tombstone. See "Deleted counters" in docs/internals/replication.md. */
 import type { Entry } from '../../model/entry.ts';
 import { findSurvivors, listPins } from '../../model/policies/counter-deletes.ts';
+import { listOverstated, listVoidRestatements } from '../../model/policies/counter-restatement.ts';
 import { stampMillis } from '../../model/timestamp.ts';
 import { isSameDot } from '../../model/vector/dot.ts';
+import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { BucketState } from '../core/bucket-state.ts';
 import { readClusterTime } from '../core/clock-offset.ts';
+import { findOutdatedPeer } from '../core/outdated-peers.ts';
 import type { ReplicaCore } from '../core/replica-core.ts';
 import type { Turn } from '../core/turn.ts';
 import type { MemberTable } from './member-table.ts';
@@ -27,6 +30,38 @@ export function mustKeepCounterTombstone(
   if (listPins(tombstone).some((pin) => !bucket.vector.covers(pin))) return true;
   return isInGracePeriod(core, members, turn, tombstone);
 }
+
+/**
+ * Removes the deleted amounts from this member's totals of the tombstone's key.
+ * @param consented the writes that every member has announced
+ * @returns false if that must wait, and the tombstone with it
+ */
+export function tryRestateCounter(
+  core: ReplicaCore,
+  members: MemberTable,
+  turn: Turn,
+  bucket: BucketState,
+  { key, meta }: Entry,
+  consented: VersionVector,
+): boolean {
+  const writerIds = members.own?.writerIds;
+  if (!meta?.deletedTotals || !writerIds || !isMemoryAvailable(core)) return true;
+  const cell = turn.get(bucket, key);
+  const isOwn = ({ writerId }: Entry): boolean => writerIds.includes(writerId);
+  const isDue = listOverstated(cell).some(isOwn) || listVoidRestatements(cell).length > 0;
+  if (!isDue) return true;
+  // A pending rule may erase a part of a total, which needs its earlier totals.
+  if (bucket.rules.hasPending || findOutdatedPeer(core)) return false;
+  if (!cell.filter(isOwn).every((entry) => consented.covers(entry))) return false;
+  turn.emit({ kind: 'writerIdNeeded' });
+  if (core.awaitsWriterId || core.hasReleasedWriterId) return false;
+  const op = { key, value: null, restatesFor: writerIds };
+  turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
+  return true;
+}
+
+/** Deleting keys must remain a way out of `MEMORY_FULL`. */
+const isMemoryAvailable = ({ memory }: ReplicaCore): boolean => memory !== 'full' && memory !== 'critical';
 
 /**
  * Replaces a tombstone with a pinned copy if it has a new survivor. Other peers may have collected the tombstone
@@ -64,8 +99,7 @@ function isInGracePeriod(
   turn: Turn,
   { stamp, meta }: Entry,
 ): boolean {
-  // Deleting keys must remain a way out of `MEMORY_FULL`.
-  if (core.memory === 'full' || core.memory === 'critical') return false;
+  if (!isMemoryAvailable(core)) return false;
   const now = readClusterTime(core, turn);
   if (now > stampMillis(stamp) + core.options.evictAfterMs) return false;
   const memberIds = new Set(members.listActive().flatMap(({ writerIds }) => writerIds));

@@ -16,7 +16,7 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.ts';
 import { collectRules } from '../state/collect-rules.ts';
 import { invalidateShadowedBy } from '../state/invalidate-stale-renewals.ts';
 import { isFragmented } from '../state/vector-limits.ts';
-import { mustKeepCounterTombstone, pinCounterTombstone } from './counter-tombstones.ts';
+import { mustKeepCounterTombstone, pinCounterTombstone, tryRestateCounter } from './counter-tombstones.ts';
 import type { MemberTable } from './member-table.ts';
 import type { MembershipSync } from './membership-sync.ts';
 import type { Turn } from '../core/turn.ts';
@@ -276,8 +276,7 @@ export class TombstoneCollector {
       // The owner of an ephemeral key may reconnect. The release shows that no user has deleted that key.
       if (isRelease(row) && stampMillis(row.stamp) + RECREATION_WINDOW_MS > horizon) continue;
       const isCounterDelete = bucket.policy.aggregate !== undefined && !hasTtl;
-      if (isCounterDelete) pinCounterTombstone(this.#core, turn, bucket, row);
-      if (isCounterDelete && mustKeepCounterTombstone(this.#core, this.#members, turn, bucket, row)) continue;
+      if (isCounterDelete && !this.#settleCounter(turn, bucket, row, collectable, progress)) continue;
       if (!this.#tryRemove(turn, bucket, row)) {
         progress.kept.add(row.writerId, row.seq, row.seq);
         continue;
@@ -297,6 +296,20 @@ export class TombstoneCollector {
     }
     if (scanned > MAX_SCANNED_PER_TURN) return true;
     return collectRules(turn, bucket, (source) => hasConsent(source, collectable));
+  }
+
+  /** Deals with the totals that continue a deleted one. Returns whether the tombstone is no longer needed. */
+  #settleCounter(
+    turn: Turn,
+    bucket: BucketState,
+    tombstone: Entry,
+    { consented }: Collectable,
+    { kept }: Progress,
+  ): boolean {
+    const isRestated = tryRestateCounter(this.#core, this.#members, turn, bucket, tombstone, consented);
+    if (!isRestated) kept.add(tombstone.writerId, tombstone.seq, tombstone.seq);
+    pinCounterTombstone(this.#core, turn, bucket, tombstone);
+    return isRestated && !mustKeepCounterTombstone(this.#core, this.#members, turn, bucket, tombstone);
   }
 
   /** Returns `false` if the tombstone must be kept until a later scan. */

@@ -40,7 +40,7 @@ export class KeptDataSurvey {
 
   /** Reads every key. The store may change between two steps. */
   *run(): Generator<undefined, void> {
-    const { core, collector } = this.#replica;
+    const { core, collector, members } = this.#replica;
     const { vectors, startedAt, wallClock } = this.#scope;
     for (const [name, vector] of vectors) {
       const bucket = core.buckets.get(name);
@@ -49,7 +49,7 @@ export class KeptDataSurvey {
       let scanned = 0;
       for (const key of core.view.listAllKeys?.(name) ?? []) {
         const cell = core.view.get(name, key);
-        const leftover = findLeftover(bucket, cell, consent, startedAt);
+        const leftover = findLeftover(bucket, cell, consent, members.listActive(), startedAt);
         if (leftover && cell.some((entry) => vector.covers(entry))) this.#add(name, leftover);
         scanned++;
         if (scanned % KEYS_PER_STEP === 0) yield;

@@ -1,7 +1,8 @@
 /* Decides what a restore does to one key. After the plan is applied, a second plan writes nothing. */
 import { splitJson } from '../../model/base/json-text.ts';
 import type { Cell } from '../../model/cell.ts';
-import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.ts';
+import { MAX_RESET_TOTALS } from '../../model/policies/counter.ts';
+import { listTotals } from '../../model/policies/counter-sum.ts';
 import type { Policy } from '../../model/policies/policy.ts';
 import { STAMP_ZERO } from '../../model/timestamp.ts';
 import { filterVisible, type ReadClock } from '../../model/ttl.ts';

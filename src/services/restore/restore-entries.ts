@@ -3,7 +3,7 @@ import { checkKey } from '../../contract/key-value-validation.ts';
 import { STORED_CODEC } from '../../contract/value-codec.ts';
 import type { Cell } from '../../model/cell.ts';
 import type { Policy } from '../../model/policies/policy.ts';
-import { listTotals } from '../../model/policies/counter.ts';
+import { listTotals } from '../../model/policies/counter-sum.ts';
 import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.ts';
 import { findLastExpiry } from '../../model/ttl.ts';
 import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.ts';

@@ -288,23 +288,6 @@ test('a counter that is busy during the cut keeps its later increments, until a 
   expect(findInFiles(fixture.folder, email)).toEqual([]);
 });
 
-test.failing(
-  'no file keeps the erased amount of a counter that is incremented again during the cut',
-  async () => {
-    const points = { bucket: 'points' };
-    const { office, shop, cut, heal } = await openPair();
-    await cut();
-    await shop.incr('zoe', 71_717_171, points);
-    await tick();
-    await office.clear({ ...points, prefix: 'zoe' });
-    await tick();
-    await shop.incr('zoe', 1, points);
-    await heal();
-    for (const peer of [shop, office]) await peer.compact();
-    expect(findInFiles(fixture.folder, '71717171')).toEqual([]);
-  },
-);
-
 /** Cuts the record of the clean stop, as a power cut does. The next start takes a new writer id. */
 function tearLog(dataDir: string): void {
   const segments = readdirSync(dataDir).filter((name) => name.endsWith('.log'));
@@ -361,3 +344,52 @@ test.each(['lww', 'record', 'siblings', 'leader'] as const)(
     for (const peer of [office, shop]) expect(await listKeys(peer, 'orders')).toEqual(['a', 'b']);
   },
 );
+
+test.each(['stays idle', 'increments after the heal', 'crashes before the heal'])(
+  'no file keeps the erased amount of a counter that a shop increments again during the cut, and then %s',
+  async (sequel) => {
+    const points = { bucket: 'points' };
+    const pair = await openPair();
+    const { office, cut, heal } = pair;
+    let { shop } = pair;
+    await cut();
+    await shop.incr('zoe', 71_717_100, points);
+    await tick();
+    await office.clear({ ...points, prefix: 'zoe' });
+    await tick();
+    await shop.incr('zoe', 3, points);
+    if (sequel === 'crashes before the heal') {
+      await shop.set('the write that is torn', 1);
+      await shop.close();
+      tearLog(join(fixture.folder, 'shop'));
+      shop = await open('shop');
+      await shop.addPeer(office.url);
+      await shop.whenSynced();
+    } else {
+      await heal();
+    }
+    const added = sequel === 'stays idle' ? 0 : 4;
+    if (added > 0) await shop.incr('zoe', added, points);
+    for (const peer of [office, shop]) {
+      expect((await peer.compact()).kept).toEqual([]);
+      expect(await peer.get('zoe', points)).toBe(3 + added);
+    }
+    expect(findInFiles(fixture.folder, '717171')).toEqual([]);
+  },
+);
+
+test('compact names the shop that must still remove an erased amount from its total', async () => {
+  const points = { bucket: 'points' };
+  const { office, shop, cut, heal } = await openPair();
+  await shop.incr('zoe', 5, points);
+  await cut();
+  await office.clear({ ...points, prefix: 'zoe' });
+  await tick();
+  await shop.incr('zoe', 3, points);
+  await heal();
+  await shop.close();
+  const { kept } = await office.compact();
+  expect(kept).toContainEqual(
+    expect.objectContaining({ kind: 'values', waitingFor: [{ id: shop.id, name: 'shop' }] }),
+  );
+});

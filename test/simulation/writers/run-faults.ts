@@ -93,8 +93,8 @@ class FaultRun {
 
   #rollBack(peer: SimPeer): void {
     const isUnnoticed = this.world.random.float() < 0.7;
-    // A member that has written a pinned copy would rightly report the rollback of that write.
-    const hasWritten = peer === this.#rolledBack && this.world.checks.pinningPeers.has(peer);
+    // A member that has written without a caller would rightly report the rollback of that write.
+    const hasWritten = peer === this.#rolledBack && this.world.checks.peersWithInternalWrites.has(peer);
     peer.restore(isUnnoticed && !hasWritten);
   }
 

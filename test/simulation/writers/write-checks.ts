@@ -12,17 +12,23 @@ import type {
   WriteOutcome,
 } from '../../../src/replica/core/inputs-and-effects.ts';
 import type { CellChange } from '../../../src/replica/state/store-interface.ts';
+import { listRunningTotals, readTotal } from '../../../src/model/policies/counter-total.ts';
 import { Violation } from '../violation.ts';
 
-/** One increment by 1, and the total of its writer id afterwards. */
+/** One increment by 1. */
 interface Increment extends Dot {
+  /** How many increments its writer id has made since it last started from zero. */
   readonly total: number;
+  /** What the writer stores as that total. A restatement lowers it. */
+  stored: number;
 }
 
 interface CounterHistory {
   readonly increments: Map<WriterId, Increment[]>;
   readonly deletes: Entry[];
 }
+
+const identify = (bucket: BucketName, { writerId, stamp }: Entry): string => `${bucket} ${writerId} ${stamp}`;
 
 const isDeleted = (increment: Increment, deletes: readonly Entry[]): boolean =>
   deletes.some(({ context }) => context?.covers(increment));
@@ -45,12 +51,12 @@ function countIncrements(
 /** Compares every local write with all earlier writes of its writer id, at whichever peer they were made. */
 export class WriteChecks implements SimObserver {
   readonly writerIds = new Set<WriterId>();
-  readonly pinningPeers = new Set<SimPeer>();
+  readonly peersWithInternalWrites = new Set<SimPeer>();
   writes = 0;
   loans = 0;
   readonly #lastWrites = new Map<string, Pick<Entry, 'seq' | 'stamp'>>();
   readonly #counters = new Map<BucketName, Map<string, CounterHistory>>();
-  readonly #pinnedCopies = new Set<string>();
+  readonly #checked = new Set<string>();
   readonly #unanswered = new Map<SimPeer, (readonly LocalWrite[])[]>();
 
   started(peer: SimPeer): void {
@@ -70,17 +76,17 @@ export class WriteChecks implements SimObserver {
       if (level === 'error') throw new Violation(`logged ${event}`, message);
     }
     if (writeOutcomes) this.#checkOutcomes(peer, unanswered.shift() ?? [], writeOutcomes);
-    for (const put of persist?.puts ?? []) this.#checkPinnedCopies(peer, put);
+    for (const put of persist?.puts ?? []) this.#checkInternalWrites(peer, put);
   }
 
-  /** A peer writes a pinned copy of a tombstone without a caller. */
-  #checkPinnedCopies(peer: SimPeer, { bucket, before, after }: CellChange): void {
+  /** A peer writes pinned copies, restatements and the deletes of void restatements without a caller. */
+  #checkInternalWrites(peer: SimPeer, { bucket, before, after }: CellChange): void {
+    const deletesRestatement = without(before, after).some(({ meta }) => meta?.restates);
     for (const entry of without(after, before)) {
-      if (!entry.meta?.pinnedTo) continue;
-      const id = `${bucket} ${entry.writerId} ${entry.stamp}`;
-      if (this.#pinnedCopies.has(id)) continue;
-      this.#pinnedCopies.add(id);
-      this.pinningPeers.add(peer);
+      const { meta, value } = entry;
+      const mayBeInternal = meta?.pinnedTo ?? meta?.restates ?? (value === null && deletesRestatement);
+      if (!mayBeInternal || this.#checked.has(identify(bucket, entry))) continue;
+      this.peersWithInternalWrites.add(peer);
       this.#checkWrite(peer, bucket, entry);
     }
   }
@@ -106,6 +112,7 @@ export class WriteChecks implements SimObserver {
     if (seq > last.seq + 1) throw new Violation('gap', `${peer.url} skips to ${row}.${seq}`);
     if (stamp <= last.stamp) throw new Violation('stamp', `${row}.${seq} is older than its predecessor`);
     this.#lastWrites.set(row, { seq, stamp });
+    this.#checked.add(identify(bucket, entry));
     this.writerIds.add(writerId);
     this.writes++;
     if (peer.getBucket(bucket).policy.name === 'counter') this.#checkTotal(bucket, entry);
@@ -113,7 +120,7 @@ export class WriteChecks implements SimObserver {
 
   /** A total must continue the previous total of its writer id, unless a delete has seen that one. */
   #checkTotal(bucket: BucketName, entry: Entry): void {
-    const { key, writerId, seq, value } = entry;
+    const { key, writerId, seq, value, meta } = entry;
     const counters = this.#counters.getOrInsertComputed(bucket, () => new Map<string, CounterHistory>());
     const history = counters.getOrInsertComputed(key, (): CounterHistory => ({
       increments: new Map(),
@@ -125,11 +132,21 @@ export class WriteChecks implements SimObserver {
     }
     const increments = history.increments.getOrInsertComputed(writerId, () => []);
     const previous = increments.at(-1);
-    const total = parseTotalValue(value);
-    increments.push({ writerId, seq, total });
-    const expected = (previous?.total ?? 0) + 1;
-    if (total === expected) return;
-    if (total === 1 && previous && isDeleted(previous, history.deletes)) return;
+    const stored = parseTotalValue(value);
+    // `checkCounters` verifies that a restatement keeps the value.
+    if (meta?.restates) {
+      for (const restated of listRunningTotals(entry, readTotal(entry))) {
+        const last = history.increments.get(restated.writerId)?.at(-1);
+        // The holder of a former id may have incremented meanwhile.
+        if (last && last.seq <= restated.seq) last.stored = restated.total;
+      }
+      return;
+    }
+    const expected = (previous?.stored ?? 0) + 1;
+    const total = stored === expected ? (previous?.total ?? 0) + 1 : 1;
+    increments.push({ writerId, seq, total, stored });
+    if (stored === expected) return;
+    if (stored === 1 && previous && isDeleted(previous, history.deletes)) return;
     throw new Violation('total', `${writerId} has incremented '${key}' ${expected} times, not ${value}`);
   }
 
