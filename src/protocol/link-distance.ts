@@ -24,6 +24,8 @@ const PROBE_GAP_MS = { first: 250, last: 4_000 };
 
 export class LinkDistance {
   isFar = false;
+  /** Whether the previous link to the same peer was near. The transfer after a stall slows the first round trips. */
+  followsNearLink = false;
   /** When the next round trip should start, ahead of the regular pings. */
   probeAt = Infinity;
   /** When a round trip was last fast, or had a reason to be slow. Absent until the first fast one. */
@@ -33,9 +35,13 @@ export class LinkDistance {
   #startedAt: number | undefined;
   #probeGapMs = PROBE_GAP_MS.first;
 
-  /** Whether the link is far, or has had only slow round trips. A transfer can delay the verdict for minutes. */
+  /** Whether the link is far, or only slow round trips to its peer are known. A transfer can delay the verdict for minutes. */
   get seemsFar(): boolean {
-    return this.isFar || (this.#nearAt === undefined && this.#firstMs.length > 0);
+    return this.isFar || (!this.isKnownNear && this.#firstMs.length > 0);
+  }
+
+  get isKnownNear(): boolean {
+    return !this.isFar && (this.#nearAt !== undefined || this.followsNearLink);
   }
 
   /** @param wasBusy whether a transfer has shared the link with this round trip */

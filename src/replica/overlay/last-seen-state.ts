@@ -14,6 +14,7 @@ export interface LastSeenState {
   readonly at: number;
   /** For how long the remote peer had not responded at that time, in milliseconds, if that is known. */
   readonly silentMs: number | undefined;
+  readonly wasNear: boolean;
   /** The remote peer's version vectors, for the buckets that were compared. */
   readonly vectors: ReadonlyMap<BucketName, VersionVector>;
   /**
@@ -39,5 +40,5 @@ export function captureLastSeenState(
   }
   const awakeSilentMs = isSuspect ? core.pauses.toAwakeTime(turn.now) - link.heardAt : 0;
   const silentMs = core.pauses.canDate(link.heardAt) ? awakeSilentMs : undefined;
-  return { at: turn.wall, silentMs, vectors };
+  return { at: turn.wall, silentMs, wasNear: link.distance.isKnownNear, vectors };
 }

@@ -329,6 +329,8 @@ export class Overlay implements Component {
       });
     }
     if (link.direction === 'out') this.#dialer.succeeded();
+    const wasNear = existingLinks[0]?.distance.isKnownNear ?? this.lastSeen.get(hello.peer)?.wasNear;
+    link.distance.followsNearLink = wasNear === true;
     this.heartbeat.ping(turn, link);
     // A peer that still refuses this one follows its `hello` with a `goodbye`.
     this.isEvicted = false;

@@ -3,7 +3,7 @@ import type { PeerVectors, WaitLimits } from '../../replica/core/inputs-and-effe
 import type { Engine } from '../../runtime/engine.ts';
 import { listMissingWrites } from '../cluster/missing-writes.ts';
 
-/** How long a catch-up waits for new links. With the next catch-up, that fits the default deadline. */
+/** How long a catch-up waits for new links. It leaves a part of the default deadline for the transfer. */
 export const MAX_RELINK_WAIT_MS = 3_000;
 /** How long a neighbour may be silent, as for a visible write. */
 const MAX_SILENCE_MS = 1_000;

@@ -73,3 +73,25 @@ describe('clocks', () => {
     expect(subject.logEvents.filter((note) => note === 'clock-skew')).toHaveLength(2);
   });
 });
+
+describe('the distance of a new link with a slow round trip', () => {
+  function measure(subject: TestReplica, rttMs: number, options = {}) {
+    const link = subject.connect('A', options);
+    const [ping] = subject.sent('ping', link);
+    subject.advance(rttMs);
+    subject.receive(link, { type: 'pong', id: ping?.id ?? 0, clock: EPOCH });
+    return link;
+  }
+
+  test.each([
+    { earlierMs: 1, isClosed: true, seemsFar: false },
+    { earlierMs: 1, isClosed: false, seemsFar: false },
+    { earlierMs: 200, isClosed: true, seemsFar: true },
+  ])('follows that of the earlier link: %j', ({ earlierMs, isClosed, seemsFar }) => {
+    const subject = new TestReplica();
+    const earlier = measure(subject, earlierMs, { direction: 'in' });
+    if (isClosed) subject.handle({ kind: 'linkClosed', link: earlier, reason: 'gone' });
+    const link = measure(subject, 200, { direction: 'in' });
+    expect(getLink(subject, link).distance.seemsFar).toBe(seemsFar);
+  });
+});
