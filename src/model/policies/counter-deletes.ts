@@ -13,7 +13,13 @@ import { VersionVector } from '../vector/version-vector.ts';
 import type { WriterTotal } from '../write-op.ts';
 import { buildContent } from './causal-merge.ts';
 import { greatestStamp } from './client-causal-context.ts';
-import { continuesTotal, type CounterTotal, listRunningTotals, readTotal } from './counter-total.ts';
+import {
+  continuesTotal,
+  type CounterTotal,
+  isRestated,
+  listRunningTotals,
+  readTotal,
+} from './counter-total.ts';
 import type { WriteContent } from './policy.ts';
 
 interface DeletedTotal extends WriterTotal {
@@ -95,7 +101,7 @@ function listDeletedTotals(removed: Cell, deleter?: WriterId): DeletedTotalRow[]
   // The opening bracket of the list.
   let length = 1;
   for (const entry of removed.toReversed()) {
-    const rows = hasValue(entry) ? [toRow(entry)] : (entry.meta?.deletedTotals ?? []);
+    const rows = hasValue(entry) ? toRows(entry) : (entry.meta?.deletedTotals ?? []);
     for (const row of rows) {
       const [writerId, seq] = row;
       // The deleter needs no row, because its next increment starts from zero.
@@ -110,10 +116,14 @@ function listDeletedTotals(removed: Cell, deleter?: WriterId): DeletedTotalRow[]
   return [...latest.values()];
 }
 
-function toRow(entry: Entry): DeletedTotalRow {
-  const row = [entry.writerId, entry.seq, readTotal(entry).total] as const;
+/** Another write may hold the same restated total, so that total needs a row too. */
+function toRows(entry: Entry): DeletedTotalRow[] {
+  const { total: ownTotal, takenOver } = readTotal(entry);
+  const own = { writerId: entry.writerId, seq: entry.seq, total: ownTotal };
   const expiresAt = getExpiry(entry);
-  return expiresAt < Infinity ? [...row, expiresAt] : row;
+  return [own, ...takenOver.filter(isRestated)].map(({ writerId, seq, total }) =>
+    expiresAt < Infinity ? [writerId, seq, total, expiresAt] : [writerId, seq, total],
+  );
 }
 
 /** Lists the totals whose deleted amounts would return without this tombstone, at most one for each row. */

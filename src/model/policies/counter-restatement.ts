@@ -16,12 +16,16 @@ import {
   type CounterTotal,
   findOwnTotal,
   formatTotal,
+  isRestated,
   listRunningTotals,
   readTotal,
   type RunningTotal,
   startFromZero,
 } from './counter-total.ts';
 import type { WriteContent, WriterState } from './policy.ts';
+
+/** Each later increment repeats the totals that were taken over, and a restore must be able to offset them all. */
+const MAX_TAKEN_OVER = 50;
 
 /** Lists the writes that contain an amount which readers subtract. */
 export function listOverstated(cell: Cell): Entry[] {
@@ -47,7 +51,7 @@ export function listVoidRestatements(cell: Cell): Entry[] {
 
 /**
  * Returns the write that replaces the overstated totals of a member, or the tombstone of the void restatements.
- * @param writerIds the current and former ids of the member. Every member must have their totals, because the
+ * @param writerIds the ids of the member, and any that it takes over. Every member must have their totals, because the
  *   delete of an earlier total no longer applies afterwards.
  */
 export function prepareRestatement(
@@ -63,6 +67,7 @@ export function prepareRestatement(
   if (!first) return undefined;
 
   const { own, takenOver, offsets } = subtractOffsets(cell, visible, replaced, writer);
+  if (takenOver.length > MAX_TAKEN_OVER) return undefined;
   const context = findOwnTotal(cell, writer.writerId)?.context?.clone() ?? new VersionVector();
   for (const former of replaced.filter(({ writerId }) => writerId !== writer.writerId)) {
     context.add(former.writerId, 1, former.seq);
@@ -112,11 +117,12 @@ function subtractOffsets(cell: Cell, visible: Cell, replaced: Cell, writer: Writ
   const takenOver: RunningTotal[] = [];
   for (const running of held.totals.values()) {
     const { writerId, seq } = running;
-    const total = Number(subtractOffset(running, offsets?.get(writerId)));
+    const offset = offsets?.get(writerId);
+    const total = Number(subtractOffset(running, offset));
     // Only a delete that has seen this total can still arrive, and it must apply.
     const rest = { writerId, seq, total, start: seq - 1 };
     if (writerId === writer.writerId) own = rest;
-    else takenOver.push(rest);
+    else if (!offset || offset.seq < seq) takenOver.push(rest);
   }
   const foreign = [...(held.offsets?.values() ?? [])].filter(({ writerId }) => !held.totals.has(writerId));
   return { own, takenOver, offsets: foreign };
@@ -134,7 +140,7 @@ export function resumeRestatedTotal(cell: Cell, visible: Cell, writerId: WriterI
   if (!visible.some(({ context }) => context)) return undefined;
   const { totals, offsets } = readState(visible, cell);
   const taken = totals.get(writerId);
-  if (!taken || (taken.start ?? 0) !== taken.seq - 1) return undefined;
+  if (!taken || !isRestated(taken)) return undefined;
   const total = Number(subtractOffset(taken, offsets?.get(writerId)));
   return total === 0 ? undefined : { total, base: total, takenOver: [], start: taken.start };
 }

@@ -74,8 +74,8 @@ export function subtractOffset(running: RunningTotal, offset: WriterTotal | unde
   const { seq, total, start = 0, restated } = running;
   if (!offset || !continuesTotal(running, offset)) return BigInt(total);
   if (seq <= offset.seq) return 0n;
-  const isRestated = restated !== undefined && offset.seq === start + 1;
-  return BigInt(total) - BigInt(isRestated ? restated : offset.total);
+  const namesRestatedTotal = restated !== undefined && offset.seq === start + 1;
+  return BigInt(total) - BigInt(namesRestatedTotal ? restated : offset.total);
 }
 
 /** Returns the latest total of each writer id. */

@@ -167,3 +167,7 @@ export function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined 
   }
   return latest;
 }
+
+/** Whether a total in `takenOver` has the form that a restatement gives it: it continues no earlier one. */
+export const isRestated = ({ writerId, seq, start = 0 }: RunningTotal): boolean =>
+  writerId !== RESTORE_WRITER && start === seq - 1;

@@ -1,8 +1,10 @@
 /* Decides how long a counter keeps its tombstone. See "Deleted counters" in docs/internals/replication.md. */
+import type { WriterId } from '../../model/base/ids.ts';
 import type { Entry } from '../../model/entry.ts';
 import { findSurvivors, listPins } from '../../model/policies/counter-deletes.ts';
 import { listOverstated, listVoidRestatements } from '../../model/policies/counter-restatement.ts';
 import { stampMillis } from '../../model/timestamp.ts';
+import { hasValue } from '../../model/ttl.ts';
 import { isSameDot } from '../../model/vector/dot.ts';
 import type { VersionVector } from '../../model/vector/version-vector.ts';
 import type { BucketState } from '../core/bucket-state.ts';
@@ -32,7 +34,8 @@ export function mustKeepCounterTombstone(
 }
 
 /**
- * Removes the deleted amounts from this member's totals of the tombstone's key.
+ * Removes the deleted amounts from this member's totals of the tombstone's key. After the grace period, it also
+ * takes over the totals that no member would restate.
  * @param consented the writes that every member has announced
  * @returns false if that must wait, and the tombstone with it
  */
@@ -44,11 +47,14 @@ export function tryRestateCounter(
   { key, meta }: Entry,
   consented: VersionVector,
 ): boolean {
-  const writerIds = members.own?.writerIds;
-  if (!meta?.deletedTotals || !writerIds || !isMemoryAvailable(core)) return true;
+  if (!meta?.deletedTotals || !members.own || !isMemoryAvailable(core)) return true;
   const cell = turn.get(bucket, key);
+  const overstated = listOverstated(cell);
+  const isOld = cell.every((entry) => hasValue(entry) || isPastGracePeriod(core, turn, entry));
+  const orphanedIds = isOld ? listOrphanedIds(members, bucket, overstated) : [];
+  const writerIds = [...members.own.writerIds, ...orphanedIds];
   const isOwn = ({ writerId }: Entry): boolean => writerIds.includes(writerId);
-  const isDue = listOverstated(cell).some(isOwn) || listVoidRestatements(cell).length > 0;
+  const isDue = overstated.some(isOwn) || listVoidRestatements(cell).length > 0;
   if (!isDue) return true;
   // A pending rule may erase a part of a total, which needs its earlier totals.
   if (bucket.rules.hasPending || findOutdatedPeer(core)) return false;
@@ -59,6 +65,15 @@ export function tryRestateCounter(
   turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
   return true;
 }
+
+function listOrphanedIds(members: MemberTable, { name }: BucketState, totals: readonly Entry[]): WriterId[] {
+  const holders = Array.from(members.listAnnouncedVectors(name), ([record]) => record);
+  const heldIds = new Set(holders.flatMap(({ writerIds }) => writerIds));
+  return totals.map(({ writerId }) => writerId).filter((writerId) => !heldIds.has(writerId));
+}
+
+const isPastGracePeriod = (core: ReplicaCore, turn: Turn, { stamp }: Entry): boolean =>
+  readClusterTime(core, turn) > stampMillis(stamp) + core.options.evictAfterMs;
 
 /** Deleting keys must remain a way out of `MEMORY_FULL`. */
 const isMemoryAvailable = ({ memory }: ReplicaCore): boolean => memory !== 'full' && memory !== 'critical';
@@ -93,17 +108,11 @@ function lacksPin(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
  * GC consent proves that the members have stopped continuing their deleted totals, and no peer inherits the former
  * writer id of a member. Any other writer may be partitioned, so it gets as much time as a member has before its eviction.
  */
-function isInGracePeriod(
-  core: ReplicaCore,
-  members: MemberTable,
-  turn: Turn,
-  { stamp, meta }: Entry,
-): boolean {
-  if (!isMemoryAvailable(core)) return false;
+function isInGracePeriod(core: ReplicaCore, members: MemberTable, turn: Turn, tombstone: Entry): boolean {
+  if (!isMemoryAvailable(core) || isPastGracePeriod(core, turn, tombstone)) return false;
   const now = readClusterTime(core, turn);
-  if (now > stampMillis(stamp) + core.options.evictAfterMs) return false;
   const memberIds = new Set(members.listActive().flatMap(({ writerIds }) => writerIds));
-  for (const [writerId, , , expiresAt = Infinity] of meta?.deletedTotals ?? []) {
+  for (const [writerId, , , expiresAt = Infinity] of tombstone.meta?.deletedTotals ?? []) {
     if (!memberIds.has(writerId) && expiresAt > now) return true;
   }
   return false;

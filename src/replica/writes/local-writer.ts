@@ -579,8 +579,8 @@ function findCauses(
   now: number,
 ): readonly Cause[] | undefined {
   if ('touch' in op) return mergeCauses([op.causes, visible[0]?.meta?.causes], now);
-  if ('patch' in op || 'restatesFor' in op)
-    return mergeCauses([op.causes, ...visible.map(({ meta }) => meta?.causes)], now);
+  const repeatsStored = 'patch' in op || 'restatesFor' in op;
+  if (repeatsStored) return mergeCauses([op.causes, ...visible.map(({ meta }) => meta?.causes)], now);
   if (!('increment' in op)) return op.causes;
   const total = visible.find((entry) => entry.writerId === writerId);
   const inherited = total?.meta?.causes;

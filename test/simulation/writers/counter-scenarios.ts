@@ -124,6 +124,18 @@ export const COUNTER_SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.expectAfter(COLLECTION_MS, { value: 1, tombstones: 1 });
   },
 
+  'members take over the total of a departed peer without its deleted amount'() {
+    const cluster = new CounterCluster();
+    const { world, first, pod } = cluster;
+    first.write(COUNTS, DELETE);
+    pod.write(COUNTS, INCREMENT);
+    world.advance(SETTLE_MS);
+    world.stop(pod);
+    cluster.expectAfter(EVICT_AFTER_MS + 2 * COLLECTION_MS, { value: 1, tombstones: 0 });
+    world.addTemporary([first], OPTIONS).write(COUNTS, INCREMENT);
+    cluster.expectAfter(SETTLE_MS, { value: 2, tombstones: 0 });
+  },
+
   'the tombstone is collected once no increment can arrive'() {
     const cluster = new CounterCluster();
     const { world, first, second } = cluster;

@@ -40,6 +40,16 @@ class Members {
     this.world.write(replica, { key: 'k', value: null, restatesFor: this.#writerIds.get(replica) });
   }
 
+  /** Two members take over the same former ids at once, as they do for a peer that is gone. */
+  takeOver(first: ModelReplica): void {
+    const { world } = this;
+    const formerIds = [...this.#writerIds.values()].flatMap((ids) => ids.slice(0, -1));
+    world.heal();
+    for (const replica of new Set([first, world.replicas[0]])) {
+      world.write(replica, { key: 'k', value: null, restatesFor: formerIds });
+    }
+  }
+
   /** Leaves a survivor at the first member. */
   incrementDuringDelete(first: ModelReplica, second: ModelReplica): void {
     this.increment(first);
@@ -58,6 +68,7 @@ test('restatements change no value, whatever crosses them, and leave no deleted 
     'restate',
     'restate',
     'crash',
+    'takeOver',
     'receive',
   );
   const step = fc.record({ kind, at: fc.nat(2), pick: fc.nat(3) });
@@ -102,4 +113,17 @@ test('a writer id that returns continues the total that its member has taken ove
   Object.assign(borrower, { writerId, written });
   members.increment(borrower);
   expect(BigInt(counterValue(members.cell(borrower)))).toBe(members.expected);
+});
+
+test('a delete of one takeover also applies to a concurrent one', () => {
+  const members = new Members();
+  const { world } = members;
+  const [first, second, departed] = world.replicas;
+  members.incrementDuringDelete(departed, first);
+  members.crash(departed);
+  members.takeOver(second);
+  members.delete(first);
+  members.increment(second);
+  world.heal();
+  expect(BigInt(counterValue(members.cell(first)))).toBe(members.expected);
 });

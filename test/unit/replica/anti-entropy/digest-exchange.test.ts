@@ -425,9 +425,9 @@ test('compares again with every neighbour that differed, once the writes have st
     pingTimeoutMs: 1e9,
     pingMs: 1e9,
   });
-  const links = [...'ABCDEFGHIJ'].map((name) =>
-    subject.connect(name, { hello: { buckets: [buildDigest('')] } }),
-  );
+  const links = 'ABCDEFGHIJ'
+    .split('')
+    .map((name) => subject.connect(name, { hello: { buckets: [buildDigest('')] } }));
   subject.write(['k', 'v']);
   // Each of these vectors has crossed the push of the write.
   const differing = links.slice(0, 6);
