@@ -80,12 +80,20 @@ describe('CSV', () => {
       async (pairs, newline) => {
         const records = pairs.map(([a, b], i) => ({ id: `k${i}`, a: a.toWellFormed(), b: b.toWellFormed() }));
         const text = Papa.unparse([['id', 'a', 'b'], ...records.map(Object.values)], { newline }) + newline;
-        expect(await read('csv', text, 'id')).toMatchObject(
+        // An apostrophe before a formula stays in its cell, and also gets a note.
+        const items = await read('csv', text, 'id');
+        expect(items.filter((item) => typeof item !== 'string' || !item.startsWith('note: '))).toMatchObject(
           records.map((record) => ({ value: JSON.stringify(record) })),
         );
       },
     );
-    await fc.assert(property, { numRuns: 50, examples: [[[['', '\r']], '\r\n']] });
+    await fc.assert(property, {
+      numRuns: 50,
+      examples: [
+        [[['', '\r']], '\r\n'],
+        [[['', "'\r"]], '\n'],
+      ],
+    });
   });
 });
 
