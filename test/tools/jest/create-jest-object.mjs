@@ -8,7 +8,6 @@ const TIMER_METHODS = [
   'advanceTimersToNextTimer',
   'getTimerCount',
   'runAllTimers',
-  'runAllTimersAsync',
   'setSystemTime',
   'useFakeTimers',
   'useRealTimers',

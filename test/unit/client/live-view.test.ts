@@ -43,7 +43,7 @@ test('reloads after an expired cursor, swaps once, and reports a repeated failur
     [buildChange('brief'), 'disconnected', EXPIRED],
     [buildChange('new'), buildChange('kept'), UP_TO_DATE],
   );
-  await jest.runAllTimersAsync();
+  await jest.advanceTimersByTimeAsync(60_000);
   expect(shown).toEqual(['live gone,kept', 'stale gone,kept', 'live kept,new']);
 });
 
@@ -58,7 +58,7 @@ test('may exceed its limit while it catches up, because a delete can arrive afte
     UP_TO_DATE,
     { ...buildChange('more'), value },
   ]);
-  await jest.runAllTimersAsync();
+  await jest.advanceTimersByTimeAsync(60_000);
   expect(shown).toEqual(['live old', 'stale old', 'live new', 'failed new']);
 });
 

@@ -25,7 +25,7 @@ test('backs off while a stream fails to open, and resumes a live one at once', a
     return attempt === 'done' ? Promise.resolve(attempt) : Promise.reject(LOST);
   };
   const result = resumeStream(read, ignore, new AbortController().signal);
-  await jest.runAllTimersAsync();
+  await jest.advanceTimersByTimeAsync(1_000);
   expect(await result).toBe('done');
   expect(openedAt).toEqual([0, 100, 300, 300, 400]);
 });
