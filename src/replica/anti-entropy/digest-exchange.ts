@@ -28,8 +28,8 @@ const GRACE_MS = 50;
 const INTERVAL_JITTER = 0.5;
 
 /**
- * The share of rounds that go to a neighbour whose vectors differed in the last comparison, while writes go on. The
- * peers have usually converged since then, but it takes another digest exchange to confirm it.
+ * The share of rounds that go to a neighbour whose vectors differed in the last comparison. The peers have
+ * usually converged since then, but it takes another digest exchange to confirm it.
  */
 const RECHECK_PROBABILITY = 0.5;
 
@@ -54,6 +54,8 @@ export class DigestExchange {
   #nextRoundAt = 0;
   #intervalMs: number;
   #writesAtLastRound = 0;
+  /** How many rounds in a row have followed no write. */
+  #quietRounds = 0;
 
   constructor(core: ReplicaCore, scheduler: PullScheduler, rounds: DigestRounds) {
     this.#core = core;
@@ -287,13 +289,13 @@ export class DigestExchange {
     const links = gossipLinks(this.#core);
     const differing = links.filter(({ differsSince }) => differsSince.size > 0);
     const writes = countWrites(counters);
-    const isQuiet = writes === this.#writesAtLastRound;
+    this.#quietRounds = writes === this.#writesAtLastRound ? this.#quietRounds + 1 : 0;
     this.#writesAtLastRound = writes;
-    const isRecheck = !isQuiet && differing.length > 0 && random.float() < RECHECK_PROBABILITY;
+    const isRecheck = differing.length > 0 && random.float() < RECHECK_PROBABILITY;
     const link = random.pick(isRecheck ? differing : links);
     if (!link) return;
-    // Without writes, one more comparison settles each difference. The status shows it until then.
-    const targets = new Set(isQuiet ? [link, ...differing] : [link]);
+    // Once writes stop, one more comparison settles each difference that can end. The status shows it until then.
+    const targets = new Set(this.#quietRounds === 1 ? [link, ...differing] : [link]);
     // Few neighbours may hold a placed bucket, so a random neighbour would rarely be one of them.
     const holder = this.#pickOtherHolder(link);
     if (holder) targets.add(holder);
