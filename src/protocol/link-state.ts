@@ -167,11 +167,11 @@ export const CALL_PROTECTION_MS = 60_000;
 export const hasCarriedCall = ({ calledAt }: Link): boolean => calledAt > -Infinity;
 
 /**
- * Whether the link was closed by a peer that had seen no recent call on it. The recent calls that got no reply
- * were then never executed, so they are safe to send again, as after HTTP/2's GOAWAY.
+ * Whether the link was refused for lack of room, or closed by a peer that had seen no recent call on it. The recent
+ * calls that got no reply were then never executed, so they are safe to send again, as after HTTP/2's GOAWAY.
  */
 export const isClosedAsUnused = ({ goodbye }: Link): boolean =>
-  goodbye === 'SURPLUS' || goodbye === 'DUPLICATE';
+  goodbye === 'SURPLUS' || goodbye === 'DUPLICATE' || goodbye === 'OVERLOADED';
 
 /** Whether both ends have announced a zone, and the zones differ. Both ends get the same result. */
 export const isCrossZone = ({ zone, hello }: Link): boolean =>

@@ -8,6 +8,7 @@ test.each([
   ['without a message', false, undefined],
   ['after a stop notice', true, STOP_NOTICE],
   ['with DUPLICATE', true, { type: 'goodbye', code: 'DUPLICATE', reason: '' }],
+  ['with OVERLOADED', true, { type: 'goodbye', code: 'OVERLOADED', reason: '' }],
   ['with RECONNECT', false, { type: 'goodbye', code: 'RECONNECT', reason: '' }],
   ['with LEAVING alone', false, { type: 'goodbye', code: 'LEAVING', reason: '' }],
 ] as const)('a call whose link closes %s can be sent again: %s', (_, canResend, message) => {
