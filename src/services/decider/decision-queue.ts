@@ -13,6 +13,8 @@ const MAX_DECISION_BATCH_BYTES = 2 ** 18;
 const CHECK_INTERVAL_MS = 20;
 /** The errors of a batch of which the decider has started no write. */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set(['BUCKET_UNAVAILABLE', 'OVERLOADED']);
+/** With these, a write may still complete at the decider. They would also blame the disk of the caller's peer. */
+const DISK_ERRORS: ReadonlySet<ErrorCode> = new Set(['DISK_FAILED', 'DISK_FULL']);
 /** After a pause of this process that is this long, the writes get as much time again, to read their replies. */
 const PAUSE_MS = 500;
 const LINK_CHECK_INTERVAL_MS = 100;
@@ -163,8 +165,8 @@ export class DecisionQueue {
     await waitAtMost(this.#copy.awaitStored(outputs), lastDeadline - performance.now());
     for (const [i, { resolve, reject }] of batch.entries()) {
       const outcome = outcomes[i];
-      if (outcome instanceof RumeurError) reject(outcome);
-      else resolve(outcome);
+      if (!(outcome instanceof RumeurError)) resolve(outcome);
+      else reject(DISK_ERRORS.has(outcome.code) ? createUnknownOutcomeError(outcome) : outcome);
     }
   }
 
@@ -223,10 +225,14 @@ export class DecisionQueue {
 }
 
 const createUnknownOutcomeError = (cause?: RumeurError): RumeurError =>
-  new RumeurError('OUTCOME_UNKNOWN', 'the peer that decides the conditions of the bucket has not replied', {
-    hint: "the write may have been applied: read the key before you repeat it. Behind a slow line, raise timeoutMs, or check only this peer's copy with consistency: 'stale'",
-    cause,
-  });
+  new RumeurError(
+    'OUTCOME_UNKNOWN',
+    'the peer that decides the conditions of the bucket has not confirmed the write',
+    {
+      hint: "the write may have been applied: read the key before you repeat it. Behind a slow line, raise timeoutMs, or check only this peer's copy with consistency: 'stale'",
+      cause,
+    },
+  );
 
 export const createUndecidedError = (): RumeurError =>
   new RumeurError('CATCHING_UP', 'no peer could decide the condition of this write before its deadline', {

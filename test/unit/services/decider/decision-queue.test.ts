@@ -55,6 +55,17 @@ test('a decider whose disk hangs fails one batch, which is not sent again', asyn
   expect(decide.mock.calls.map(([{ writes }]) => writes.length)).toEqual([1, 1]);
 });
 
+test.each([
+  ['DISK_FAILED', 'OUTCOME_UNKNOWN'],
+  ['DISK_FULL', 'OUTCOME_UNKNOWN'],
+  ['PRECONDITION_FAILED', 'PRECONDITION_FAILED'],
+] as const)("the decider's %s reaches the caller as %s", async (code, expected) => {
+  const decisions = { outcomes: [new RumeurError(code, 'failed')], outputs: new VersionVector() };
+  const outcome = openQueue(() => Promise.resolve(decisions))();
+  await jest.advanceTimersByTimeAsync(100);
+  expect(await outcome).toBe(expected);
+});
+
 test('a peer whose batch is always refused decides itself', async () => {
   const write = openQueue(async () => {
     await delay(100);
