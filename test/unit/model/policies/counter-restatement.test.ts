@@ -127,3 +127,17 @@ test('a delete of one takeover also applies to a concurrent one', () => {
   world.heal();
   expect(BigInt(counterValue(members.cell(first)))).toBe(members.expected);
 });
+
+test.failing('a delete by a peer that is no member applies after a restatement of a later total', () => {
+  const members = new Members();
+  const { world } = members;
+  const [member, other, outsider] = world.replicas;
+  members.incrementDuringDelete(member, other);
+  world.heal();
+  // The member restates without waiting for the outsider, which is cut off.
+  members.delete(outsider);
+  members.increment(member);
+  world.write(member, { key: 'k', value: null, restatesFor: [member.writerId] });
+  world.heal();
+  expect(BigInt(counterValue(members.cell(member)))).toBe(members.expected);
+});
